@@ -268,6 +268,29 @@ START_TEST(test_r72_it_keeps_the_entries_that_a_member_lacks)
 }
 END_TEST
 
+/* When the other member has caught up, the node with the full journal is itself the one that lags most. */
+START_TEST(test_r72_a_full_journal_is_cut_when_no_other_member_lags)
+{
+    struct sim *s = story_new(7202);
+    struct node *bad = begin_with_a_verdict(s, 5), *leader = story_leader_now(s);
+    struct node *away = story_other(s, leader, bad);
+    uint64_t last;
+
+    story_isolate(s, away);
+    for (unsigned i = 0; hf_counter_get(story_member(bad)->appends_dropped) == 0; i++) {
+        ck_assert_uint_lt(i, 1000);
+        story_fill(s, "key", 1, 20);
+    }
+    last = hf_journal_next_index(story_member(leader)->journal) - 1;
+    story_run(s, 3000);
+    ck_assert_uint_le(hf_journal_next_index(story_member(bad)->journal), last);
+    story_heal_links(s);
+    story_until(s, 100, hf_journal_next_index(story_member(bad)->journal) > last);
+    ck_assert_uint_eq(hf_counter_get(story_member(bad)->installs), 0);
+    end_with_a_repair(s, bad);
+}
+END_TEST
+
 START_TEST(test_r73_the_verdict_survives_a_power_loss)
 {
     struct sim *s = story_new(7300);
@@ -542,6 +565,7 @@ TCase *heal_cases(void)
     tcase_add_loop_test(tc, test_r71_power_loss_at_each_step_of_the_switch, 0, 8);
     tcase_add_test(tc, test_r72_a_node_without_a_state_keeps_acknowledging);
     tcase_add_test(tc, test_r72_it_keeps_the_entries_that_a_member_lacks);
+    tcase_add_test(tc, test_r72_a_full_journal_is_cut_when_no_other_member_lags);
     tcase_add_loop_test(tc, test_r47_a_gap_does_not_hide_that_a_user_was_recreated, 0, 3);
     tcase_add_test(tc, test_r73_the_verdict_survives_a_power_loss);
     tcase_add_test(tc, test_r772_the_source_is_hurried_only_if_its_commit_takes_long);

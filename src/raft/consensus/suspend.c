@@ -57,14 +57,15 @@ static void take_mark(struct hf_consensus *c)
 }
 
 /* Otherwise the journal would fill up, and this voter would stop acknowledging entries. An entry that some member lacks
- * is kept: this journal may be needed to elect a leader that has it (R72). */
+ * is kept: this journal may be needed to elect a leader that has it (R72). The mark may be the last entry of the member
+ * that lags most: once this journal is full, that member can be this node. */
 void hf_consensus_cut_without_state(struct hf_consensus *c)
 {
     struct hf_marker *m = &c->suspension.mark;
 
     if (!c->is_raft_open || c->install.is_active || c->switching.is_active)
         return;
-    if (m->index != 0 && m->index < hf_consensus_needed_from(c)) {
+    if (m->index != 0 && m->index <= hf_consensus_needed_from(c)) {
         hf_consensus_state_durable(c, m->index, m->term, m->configuration_index, hf_buf_slice(&m->configuration));
         m->index = 0;
     }
