@@ -12,9 +12,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define BOUND_MS     1500u  /* half of the nodes' no-leader-timeout */
-#define DOWN_MS      10000u /* to notice the loss, and then no-leader-timeout */
-#define TROUBLE_MS   11000u
+#define BOUND_MS 1500u /* half of the nodes' no-leader-timeout */
+/* A node notices the silence of an idle link within 7.2 s, and then waits no-leader-timeout. Its clock may be slow. */
+#define DOWN_MS      11000u
+#define TROUBLE_MS   12000u
 #define RETURN_MS    8000u
 #define PAUSE_MS     400u
 #define SLOW_SYNC_MS 2000u
