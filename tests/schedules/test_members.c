@@ -445,6 +445,36 @@ START_TEST(test_r32_a_change_leaves_a_majority_that_is_there)
 }
 END_TEST
 
+/* The third voter is connected, but acknowledges no entry until its copy has arrived. */
+START_TEST(test_r32_a_change_leaves_a_majority_that_needs_no_copy)
+{
+    struct sim *s = story_new(3205);
+    struct node *l, *behind;
+    const char *text;
+    char other_id[16], behind_id[16];
+
+    s->journal_max = s->journal_pin = 32u << 10;
+    s->snapshot_rate = 8u << 10;
+    story_begin(s, 3, 3);
+    l = story_leader_now(s);
+    behind = story_other(s, l, NULL);
+    snprintf(behind_id, sizeof behind_id, "%u", behind->number + 1);
+    snprintf(other_id, sizeof other_id, "%u", story_other(s, l, behind)->number + 1);
+    story_connect(s, 0, l);
+    story_crash(s, behind);
+    story_fill(s, "key", 300, 20);
+    story_start(s, behind);
+    story_until(s, 10, hf_consensus_other(story_member(l), behind->id)->needs_copy);
+    ck_assert_int_ne(story_operate(s, l, HF_MEMBER_DEMOTE, other_id, "", &text), 0);
+    ck_assert_msg(strstr(text, "needs a copy of the state") != NULL, "%s", text);
+    ck_assert_str_eq(story_ask(s, 0, "SET k 1"), "OK");
+    if (_i == 1)
+        story_until(s, 100, !hf_consensus_other(story_member(l), behind->id)->needs_copy);
+    ck_assert_int_eq(story_operate(s, l, HF_MEMBER_DEMOTE, _i == 1 ? other_id : behind_id, "", NULL), 0);
+    story_end(s);
+}
+END_TEST
+
 /* A node alone loses an entry that its learner has stored, and writes another in its place after the restart: not of
  * the same term, or the two would be taken for one. */
 START_TEST(test_r32_a_sole_voter_comes_back_in_a_new_term)
@@ -535,6 +565,7 @@ TCase *member_cases(void)
     tcase_add_test(tc, test_r20_nodes_of_another_incarnation_are_refused);
     tcase_add_test(tc, test_r32_a_node_that_joins_votes_when_it_has_the_log);
     tcase_add_test(tc, test_r32_a_change_leaves_a_majority_that_is_there);
+    tcase_add_loop_test(tc, test_r32_a_change_leaves_a_majority_that_needs_no_copy, 0, 2);
     tcase_add_test(tc, test_r32_a_sole_voter_comes_back_in_a_new_term);
     tcase_add_test(tc, test_r32_a_learner_votes_for_who_counts_it_as_a_voter);
     tcase_add_loop_test(tc, test_r502_a_forwarded_removal_of_the_leader_outlasts_the_drain, 0, 4);

@@ -10,7 +10,7 @@
  *
  * A change requires that the leader has committed an entry of its own term (the single-server rule needs that, and
  * libraft does not check it), that no other change is uncommitted, and that a majority of the future voters is
- * connected.
+ * connected and needs no copy of the state.
  *
  * Ids are never reused (R19): a new id is above the highest in the configuration. When the member with the highest id
  * is removed, it therefore remains as a tombstone until there is a higher id. A tombstone has the role RAFT_SPARE: it
@@ -206,11 +206,30 @@ bool hf_members_is_reachable(const struct hf_consensus *c, uint64_t id)
     return is_reachable(c, id);
 }
 
-/* Whether the voters of the next configuration could elect a leader and commit now. */
+static bool needs_copy(const struct hf_consensus *c, uint64_t id)
+{
+    for (const struct hf_other *o = c->others; o < c->others + c->n_others; o++)
+        if (o->id == id)
+            return o->needs_copy;
+    return false;
+}
+
+/* Counts the voters that can acknowledge a new entry now. */
+static unsigned count_ready(const struct hf_consensus *c, const struct raft_configuration *configuration)
+{
+    unsigned n = 0;
+
+    for (const struct raft_server *s = configuration->servers; s < configuration->servers + configuration->n; s++)
+        n += s->role == RAFT_VOTER && is_reachable(c, s->id) && !needs_copy(c, s->id);
+    return n;
+}
+
+/* Whether the voters of the next configuration could elect a leader and commit now. A change that takes no vote from a
+ * ready voter may wait for a copy, as all entries then do. */
 static bool keeps_quorum(const struct hf_consensus *c, const struct raft_configuration *next, char *why,
                          size_t why_size)
 {
-    unsigned voters = 0, reachable = 0;
+    unsigned voters = 0, reachable = 0, ready = count_ready(c, next);
 
     for (unsigned i = 0; i < next->n; i++) {
         if (next->servers[i].role != RAFT_VOTER)
@@ -227,6 +246,12 @@ static bool keeps_quorum(const struct hf_consensus *c, const struct raft_configu
                  "ERR no quorum would remain: only %u of the %u remaining voters %s connected, which is not a "
                  "majority; start the others first",
                  reachable, voters, reachable == 1 ? "is" : "are");
+        return false;
+    }
+    if (ready <= voters / 2 && ready < count_ready(c, &c->raft.configuration)) {
+        snprintf(why, why_size,
+                 "ERR no quorum would remain: a remaining voter needs a copy of the state, and writes would wait for "
+                 "it; try again when it has caught up");
         return false;
     }
     return true;
