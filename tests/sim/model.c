@@ -313,6 +313,7 @@ bool hf_model_apply(struct hf_model *m, const struct hf_log_entry *e, const char
         m->entries = hf_realloc(m->entries, m->cap * sizeof *m->entries);
     }
     m->index = e->index;
+    m->term = e->term;
     entry = &m->entries[e->index - m->first];
     memset(entry, 0, sizeof *entry);
     sum_entry(e, entry->sum);

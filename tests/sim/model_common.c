@@ -1,6 +1,6 @@
-/* model_common.c: the model of a shard that follows the common log. It does not decode the effects of a change. It
- * copies the leases, the sessions and the function that the model of shard 0 had after the entry that made the change.
- */
+/* model_common.c: the model of a shard that follows the common log. It copies the leases, the sessions and the function
+ * that the model of shard 0 had after the entry that made a change. Of the effects, it decodes only the steps of
+ * restore points, because a point ends a batch (R251). */
 #include "common/common.h"
 #include "sim/model_private.h"
 
@@ -78,6 +78,49 @@ static void follow_things(struct hf_model *m, const struct model_thing *theirs, 
     }
 }
 
+/* R250 */
+static bool is_point_unbroken(const struct hf_model *m)
+{
+    return m->point.term == m->term && (uint64_t)m->now_ms < m->point.until_ms;
+}
+
+static void begin_point(struct hf_model *m, uint64_t id, uint64_t ms)
+{
+    m->point = (struct hf_point){.id = id, .term = m->term, .until_ms = (uint64_t)m->now_ms + ms};
+}
+
+static void run_hold(struct hf_model *m, struct hf_reader *in)
+{
+    uint64_t id = hf_read_u64(in), ms;
+
+    (void)hf_read_u64(in);
+    ms = hf_read_u64(in);
+    if (m->point.id == id ? m->point.until_ms != 0 : !is_point_unbroken(m) && m->point.index != m->index)
+        begin_point(m, id, ms < HF_POINT_HOLD_MS_MAX ? ms : HF_POINT_HOLD_MS_MAX);
+}
+
+static void follow_point(struct hf_model *m, struct hf_reader *effects)
+{
+    while (hf_reader_left(effects) != 0) {
+        struct hf_slice name, step;
+        int64_t id;
+
+        (void)hf_read_u8(effects);
+        name = hf_read_slice(effects);
+        step = hf_read_slice(effects);
+        if (!hf_slice_is(name, HF_SETTING_POINT) || step.len == 0 ||
+            !hf_parse_int64(hf_slice(step.ptr + 1, step.len - 1), &id))
+            continue;
+        if (step.ptr[0] == 'p') {
+            begin_point(m, (uint64_t)id, HF_POINT_PAUSE_MS);
+        } else {
+            bool is_kept = m->point.id == (uint64_t)id && is_point_unbroken(m);
+
+            m->point = (struct hf_point){.id = (uint64_t)id, .index = is_kept ? m->index : 0};
+        }
+    }
+}
+
 static void run_batch(struct hf_model *m, struct hf_reader *in)
 {
     uint64_t position;
@@ -85,11 +128,14 @@ static void run_batch(struct hf_model *m, struct hf_reader *in)
     (void)hf_read_u32(in);
     position = hf_read_u64(in);
     (void)hf_read_u64(in);
-    for (; m->origin && hf_reader_left(in) != 0; position++) {
-        uint64_t index = hf_load_u64(hf_read_slice(in).ptr);
+    for (; m->origin && hf_reader_left(in) != 0 && m->point.index != m->index; position++) {
+        struct hf_reader change = hf_reader(hf_read_slice(in));
+        uint64_t index = hf_read_u64(&change);
 
         if (position != m->position)
             continue;
+        (void)hf_read_u8(&change);
+        follow_point(m, &change);
         follow_things(m, m->origin->leases, &m->leases, &m->last_lease, index);
         follow_things(m, m->origin->sessions, &m->sessions, &m->last_session, index);
         hf_model_follow_function(m, index);
@@ -103,6 +149,15 @@ bool hf_model_run_common(struct hf_model *m, uint16_t op, struct hf_reader *in)
     if (op == HF_OP_COMMON_ABSENT) {
         hf_buf_put_u64(&m->absences, m->revision);
         hf_buf_put_u64(&m->absences, hf_read_u64(in));
+        return true;
+    }
+    if (op == HF_OP_POINT_HOLD) {
+        run_hold(m, in);
+        return true;
+    }
+    if (op == HF_OP_POINT_RELEASE) {
+        if (hf_read_u64(in) == m->point.id)
+            m->point.until_ms = 0;
         return true;
     }
     if (op != HF_OP_COMMON && op != HF_OP_COMMON_RIGHTS)

@@ -4,6 +4,7 @@
 #define HF_SIM_MODEL_PRIVATE_H
 
 #include "base/util.h"
+#include "command/point.h"
 #include "sim/model.h"
 
 /* One state of a field, valid from an entry on. An expired field remains until an entry removes it. */
@@ -115,7 +116,9 @@ struct hf_model {
     struct hf_buf absences;      /* in shard 0, for each change of the absent shards: u64 revision, u64 their bits */
     struct hf_model *origin;     /* that of shard 0, or NULL in that shard */
     uint64_t position, followed; /* in the common log, and the index of shard 0 that made its last change */
+    struct hf_point point;       /* the last restore point; `index` is set only by the common log */
     /* the running command */
+    uint64_t term;
     int64_t now_ms, offset_ms;
     struct hf_prng prng; /* yields the same numbers as on every node */
     uint64_t revision, given_revision;
