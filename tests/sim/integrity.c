@@ -94,13 +94,22 @@ static bool is_wrong_at(const struct sim *s, const struct shard *sh, uint64_t me
     return false;
 }
 
+/* Among the members that this node knows. They then outvote a learner with the right state (R68). */
+static bool are_all_voters_wrong(const struct sim *s, const struct node *n)
+{
+    for (unsigned i = 0; i < n->view.n; i++)
+        if (n->view.members[i].is_voter && !is_wrong_at(s, n->shard, n->view.members[i].id, UINT64_MAX))
+            return false;
+    return n->view.n != 0;
+}
+
 static void note_install(struct sim *s, struct node *n, uint64_t sender, uint64_t index)
 {
     bool is_wrong = is_wrong_at(s, n->shard, sender, index);
 
     if (is_wrong)
         hf_sim_trace(s, "node %u takes a copy of a wrong state", n->number + 1);
-    if (is_wrong && n->integrity.wrong_index == 0 &&
+    if (is_wrong && n->integrity.wrong_index == 0 && !are_all_voters_wrong(s, n) &&
         hf_integrity_fault(hf_replica_integrity(n->node))->kind == HF_FAULT_OUTVOTED)
         n->shard->has_misjudged = true;
     n->integrity.wrong_index = is_wrong ? index : 0;
@@ -288,7 +297,8 @@ static bool has_cause(const struct sim *s, const struct node *n, enum hf_fault_k
 {
     if (kind == HF_FAULT_NONE || kind == HF_FAULT_UNDECIDED)
         return kind == HF_FAULT_NONE || s->tally[TALLY_WRONG_APPLY] != 0;
-    return n->integrity.harm != HARM_NONE || (kind == HF_FAULT_STATE && has_disk_failed(n));
+    return n->integrity.harm != HARM_NONE || (kind == HF_FAULT_STATE && has_disk_failed(n)) ||
+           (kind == HF_FAULT_OUTVOTED && are_all_voters_wrong(s, n));
 }
 
 /* R69 */
@@ -424,12 +434,7 @@ bool hf_sim_is_right_state_lost(struct sim *s, const struct shard *sh)
 {
     const struct node *leader = hf_sim_leader_of(s, sh);
 
-    if (!leader || leader->view.n == 0 || sh->has_misjudged)
-        return false;
-    for (unsigned i = 0; i < leader->view.n; i++)
-        if (leader->view.members[i].is_voter && !is_wrong_at(s, sh, leader->view.members[i].id, UINT64_MAX))
-            return false;
-    return true;
+    return leader && !sh->has_misjudged && are_all_voters_wrong(s, leader);
 }
 
 void hf_sim_trust_all(struct sim *s)
