@@ -179,6 +179,35 @@ START_TEST(test_a_file_stays_until_its_trim_is_committed)
 }
 END_TEST
 
+/* A transfer delivers blocks of a dropped segment and of a future one, and no copy follows. */
+START_TEST(test_r80_a_late_block_does_not_bring_back_a_dropped_file)
+{
+    struct sim *s = story_new(9310);
+    struct node *f = &s->nodes[LAGGARD];
+    static const uint64_t segments[] = {1, 100};
+
+    begin(s);
+    topics_fill(s, "t", 0, 30);
+    trim(s, 24);
+    commit_on(s, f);
+    story_until(s, 1, !has_file(f, 1));
+    for (unsigned i = 0; i < 2; i++) {
+        struct hf_buf bytes = {0};
+
+        hf_buf_put(&bytes, "late", 4);
+        hf_records_write(hf_state_records(hf_replica_state(f->node)), segments[i], 0, &bytes);
+        story_until(s, 1, has_file(f, segments[i]));
+    }
+    topics_fill(s, "t", 30, 1);
+    commit_on(s, f);
+    story_until(s, 1, !has_file(f, 1));
+    story_run(s, 100);
+    ck_assert(has_file(f, 100));
+    topics_check(s, f, "t", 24, 7);
+    story_drop(s);
+}
+END_TEST
+
 struct backup {
     struct hf_snapshot_request request;
     struct hf_snapshot_read read;
@@ -558,6 +587,7 @@ TCase *topic_file_cases(void)
     tcase_add_loop_test(tc, test_a_power_loss_takes_no_block_of_a_commit, 0, 4);
     tcase_add_test(tc, test_a_redo_file_is_not_ahead_of_the_blocks);
     tcase_add_test(tc, test_a_file_stays_until_its_trim_is_committed);
+    tcase_add_test(tc, test_r80_a_late_block_does_not_bring_back_a_dropped_file);
     tcase_add_test(tc, test_a_file_stays_until_its_backup_ends);
     tcase_add_test(tc, test_a_script_that_fails_seals_nothing);
     tcase_add_loop_test(tc, test_a_copy_is_not_installed_before_its_blocks, 0, 2);

@@ -707,6 +707,8 @@ static void submit_open(struct hf_state *st)
     st->is_held = false;
     if (!j)
         return;
+    if (j->entry_bytes != 0)
+        hf_records_find_fetched(st->records, &j->records);
     st->n_out++;
     state_submit(st, j);
 }

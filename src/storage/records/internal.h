@@ -77,6 +77,7 @@ struct hf_records {
     void *damage_data;
 
     /* remove.c */
+    struct hf_buf fetched;                     /* u64 ids of segments with blocks from other members, to be judged */
     struct segment_queue dropped, remote_only; /* numbered by the index that must be durable */
     struct segment_queue spare;
     uint64_t examined;        /* the spare segment that the tier has taken, or 0 */
@@ -108,6 +109,7 @@ void records_unref(struct unwritten *u);
 void records_finish_reads(struct hf_records *r);
 
 /* remove.c */
+void records_note_fetched(struct hf_records *r, uint64_t segment);
 void records_note_unneeded(struct hf_records *r, const struct hf_records_changes *changes);
 /* Returns a segment whose file may be deleted now, or 0. It is the same one until `deleting` is cleared. */
 uint64_t records_next_deletion(struct hf_records *r);

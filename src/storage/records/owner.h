@@ -38,6 +38,9 @@ void hf_records_close(struct hf_records *r);
 
 /* Adds all files in the directory to changes->released, for a store that was just opened. Blocks on the disk. */
 void hf_records_find_files(struct hf_fs *fs, const char *dir, struct hf_records_changes *changes);
+/* Adds the segments that hf_records_write has written since the last call, because the state may have dropped them
+ * before their blocks arrived (R80). Call it for a job with entries, whose commit follows those writes. */
+void hf_records_find_fetched(struct hf_records *r, struct hf_records_changes *changes);
 /* Between entries, on the thread that has the store: determines which released segments need no file. */
 void hf_records_judge(struct hf_store *s, struct hf_records_changes *changes);
 /* Queues the blocks, notes the result of hf_records_judge, and empties `changes`. */

@@ -57,6 +57,20 @@ void hf_records_find_files(struct hf_fs *fs, const char *dir, struct hf_records_
         changes->released.len = 0; /* usually there is no directory yet; otherwise the first read or write reports it */
 }
 
+void records_note_fetched(struct hf_records *r, uint64_t segment)
+{
+    if (r->fetched.len == 0 || hf_load_u64(r->fetched.data + r->fetched.len - 8) != segment)
+        hf_buf_put_u64(&r->fetched, segment);
+}
+
+void hf_records_find_fetched(struct hf_records *r, struct hf_records_changes *changes)
+{
+    if (r->fetched.len == 0)
+        return;
+    hf_buf_put(&changes->released, r->fetched.data, r->fetched.len);
+    hf_buf_free(&r->fetched);
+}
+
 void records_note_unneeded(struct hf_records *r, const struct hf_records_changes *changes)
 {
     push_all(&r->dropped, &changes->dropped, changes->index);
@@ -79,6 +93,7 @@ void hf_records_on_durable(struct hf_records *r, uint64_t index)
 
 void hf_records_keep_files(struct hf_records *r)
 {
+    hf_buf_free(&r->fetched);
     clear(&r->dropped);
     clear(&r->remote_only);
     clear(&r->spare);

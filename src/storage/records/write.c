@@ -214,6 +214,7 @@ static void dequeue(struct hf_records *r)
 void hf_records_write(struct hf_records *r, uint64_t segment, uint64_t position, struct hf_buf *bytes)
 {
     enqueue(r, segment, position, bytes);
+    records_note_fetched(r, segment);
     records_go_on(r);
 }
 
