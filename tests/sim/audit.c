@@ -678,13 +678,20 @@ static bool is_refused(const struct hf_model_command *c)
     return hf_read_u8(&in) == HF_REPLY_ERROR && begins(hf_read_slice(&in), "TRYAGAIN");
 }
 
+static bool may_change_map(uint16_t op)
+{
+    const struct hf_command *row = hf_command_by_op(op);
+
+    return op >= HF_OP_FIRST_COMMON && op < HF_OP_FIRST_TENANT && (!row || row->flags & HF_CMD_RIGHTS);
+}
+
 static void count_logged(void *data, const struct hf_model_command *c)
 {
     struct log_walk *w = data;
     struct sim *s = w->s;
     struct promise *p = promise_of(s->audit, c->sum);
 
-    if (c->op >= HF_OP_FIRST_COMMON && c->op < HF_OP_FIRST_TENANT)
+    if (may_change_map(c->op))
         w->changed = c->index;
     if (p && !may_run(w->shard, p->slot, c->index - (w->changed != c->index))) {
         put_spaces(p);
