@@ -1,4 +1,4 @@
-/* test_rejoin.c: nodes that lose their log and join again without an operator (R74 to R76, R280). */
+/* test_rejoin.c: nodes that lose their log and join again without an operator (R74 to R76, R280, R797). */
 #include "story.h"
 #include "suites.h"
 
@@ -338,6 +338,41 @@ START_TEST(test_r76_nobody_leaves_if_all_are_damaged)
 }
 END_TEST
 
+/* Two of five voters need the entry and a third is dead, so the leader can neither commit nor transfer leadership. */
+START_TEST(test_r797_a_leader_that_cannot_read_what_a_majority_needs_is_replaced)
+{
+    struct sim *s = story_new(7970);
+    struct node *l, *others[4];
+    struct story_answer answer;
+    struct segments before;
+
+    s->heals = true;
+    s->journal_max = s->journal_pin = 1u << 20;
+    story_begin(s, 5, 5);
+    l = story_leader_now(s);
+    for (unsigned i = 0; i < 4; i++)
+        others[i] = &s->nodes[(l->number + 1 + i) % 5];
+    story_connect(s, 0, l);
+    story_crash(s, others[0]);
+    story_crash(s, others[1]);
+    story_fill(s, "key", 1, 20);
+    before = segments_of(l);
+    story_fill(s, "key", 40, 20);
+    story_crash(s, others[2]);
+    ck_assert(hf_sim_disk_flip(hf_sim_disk_of(l), before.last, before.end - 16, 0));
+    allow_rejoin(s, l);
+    story_start(s, others[0]);
+    story_start(s, others[1]);
+    story_send(s, 0, "SET k 1", &answer);
+    story_until(s, 10, hf_integrity_fault(hf_replica_integrity(l->node))->kind == HF_FAULT_JOURNAL);
+    ck_assert_ptr_eq(story_leader(s, l, 4000), others[3]);
+    ck_assert_str_eq(story_ask_at(s, others[0], "SET k 2"), "OK");
+    story_start(s, others[2]);
+    story_wait(s, is_back, l, REJOIN_MS, "voter in the place of the damaged one");
+    story_end(s);
+}
+END_TEST
+
 /* ---- R280 ----------------------------------------------------------------------------------------------- */
 
 static enum story_fate withhold_demotion(void *data, const struct story_message *m)
@@ -401,6 +436,7 @@ TCase *rejoin_cases(void)
     tcase_add_test(tc, test_r75_the_leader_finds_entries_that_a_member_has_lost);
     tcase_add_test(tc, test_r76_damaged_voters_leave_one_at_a_time);
     tcase_add_test(tc, test_r76_nobody_leaves_if_all_are_damaged);
+    tcase_add_test(tc, test_r797_a_leader_that_cannot_read_what_a_majority_needs_is_replaced);
     tcase_add_loop_test(tc, test_r280_a_node_that_missed_its_demotion_gets_its_vote_back, 0, 2);
     return tc;
 }

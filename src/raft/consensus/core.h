@@ -367,7 +367,8 @@ struct hf_consensus {
     uint64_t temporary[HF_MEMBERS_MAX]; /* see hf_members_set_temporary */
     uint32_t n_temporary;
 
-    bool is_disk_hung; /* a write has been running for longer than hf_consensus_hung_ms */
+    bool is_disk_hung;  /* a write has been running for longer than hf_consensus_hung_ms */
+    uint64_t mute_term; /* in which this leader has given up, because it cannot commit (R797) */
     char problem[256];
 
     struct hf_counter *elections, *leader_changes, *appends_dropped, *pings, *gates, *snapshots, *installs;
@@ -448,7 +449,7 @@ void hf_consensus_receive(struct hf_consensus *c, struct hf_link *link, uint8_t 
 
 /* Sends a small message on the RAFT channel, or drops it if that is impossible. */
 void hf_consensus_send_simple(struct hf_consensus *c, uint64_t to, uint8_t type, struct hf_slice bytes);
-/* Whether this node is a leader whose disk hangs, and therefore sends nothing (R23). */
+/* Whether this node is a leader that sends nothing, so that the others elect another (R23, R797). */
 bool hf_consensus_is_mute(const struct hf_consensus *c);
 struct hf_hello hf_consensus_hello(const struct hf_consensus *c);
 /* Deletes every database except the current one. Blocks, so it is for the start only. */

@@ -126,9 +126,10 @@ bool hf_consensus_yields(struct hf_consensus *c)
     if (c->raft.state != RAFT_FOLLOWER || !self || self->role != RAFT_VOTER || c->install.is_active ||
         p->yields_timer_ms == c->raft.election_timer_start)
         return false;
-    /* A suspended node campaigns only after the others have failed: it may have entries that they lack (R70). */
-    ms = c->suspension.is_active ? 3ull * c->config.election_timeout_ms + 4 * others_vote_ms(c)
-                                 : hf_consensus_modesty_ms(c);
+    /* These nodes campaign only after the others have failed, which may lack some of their entries (R70, R797). */
+    ms = c->suspension.is_active || (c->mute_term != 0 && c->mute_term == c->raft.current_term)
+             ? 3ull * c->config.election_timeout_ms + 4 * others_vote_ms(c)
+             : hf_consensus_modesty_ms(c);
     if (ms == 0)
         return false;
     p->yields_timer_ms = c->raft.election_timer_start;

@@ -18,7 +18,8 @@
 /* R23: a leader whose disk hangs must not prevent its followers from electing another. */
 bool hf_consensus_is_mute(const struct hf_consensus *c)
 {
-    return c->raft.state == RAFT_LEADER && hf_journal_stall_ms(c->journal) > hf_consensus_hung_ms(c);
+    return c->raft.state == RAFT_LEADER &&
+           (c->mute_term == c->raft.current_term || hf_journal_stall_ms(c->journal) > hf_consensus_hung_ms(c));
 }
 
 struct hf_buf *hf_consensus_message(struct hf_consensus *c)

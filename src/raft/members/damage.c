@@ -142,29 +142,42 @@ static void ask_for_demotion(struct hf_consensus *c)
     hf_members_operate(c, req);
 }
 
-/* Transfers leadership to a random voter, because the best one may be damaged too and transfer it back. */
+/* Transfers leadership to a random voter, because the best one may be damaged too and transfer it back. A transfer
+ * requires that all entries are committed. If too few voters have the unreadable entry for that, the leader falls
+ * silent instead, provided that the others can elect a leader without it (R797). */
 static void hand_over(struct hf_consensus *c)
 {
-    uint64_t now = hf_consensus_now(c), target = 0, n = 0;
+    uint64_t now = hf_consensus_now(c), target = 0;
+    uint32_t n_connected = 0, n_able = 0, half = hf_consensus_voters(c) / 2;
+    bool is_blocked;
 
-    if (c->is_transferring || now < c->membership->damage.handover_ms)
+    if (hf_consensus_is_mute(c) || now < c->membership->damage.handover_ms)
         return;
     for (unsigned i = 0; i < c->raft.configuration.n; i++) {
         const struct raft_server *s = &c->raft.configuration.servers[i];
         raft_index match = 0;
 
-        if (s->role == RAFT_VOTER && hf_peers_link(c->peers, s->id, HF_CHANNEL_RAFT) &&
-            raft_match_index(&c->raft, s->id, &match) == 0 && match >= c->membership->damage.unreadable_index &&
-            hf_prng_below(&c->prng, ++n) == 0)
+        if (s->role != RAFT_VOTER || !hf_peers_link(c->peers, s->id, HF_CHANNEL_RAFT))
+            continue;
+        n_connected++;
+        if (raft_match_index(&c->raft, s->id, &match) == 0 && match >= c->membership->damage.unreadable_index &&
+            hf_prng_below(&c->prng, ++n_able) == 0)
             target = s->id;
     }
-    if (target == 0)
+    is_blocked = n_able < half && n_connected > half;
+    if (!is_blocked && (target == 0 || c->is_transferring))
         return;
     c->membership->damage.pause_ms = c->membership->damage.pause_ms < HANDOVER_PAUSE_MAX_MS
                                          ? 2 * c->membership->damage.pause_ms + LOOK_MS
                                          : c->membership->damage.pause_ms;
     c->membership->damage.handover_ms = now + c->membership->damage.pause_ms;
-    hf_consensus_transfer(c, target, HANDOVER_TIMEOUT_MS, NULL, NULL);
+    if (!is_blocked) {
+        hf_consensus_transfer(c, target, HANDOVER_TIMEOUT_MS, NULL, NULL);
+        return;
+    }
+    HF_LOG_WARN("consensus", "giving up leadership: a majority needs an entry that cannot be read", "index=%" PRIu64,
+                c->membership->damage.unreadable_index);
+    c->mute_term = c->raft.current_term;
 }
 
 static void on_look(struct hf_timer *timer)
@@ -207,6 +220,7 @@ void hf_members_on_unreadable(struct hf_consensus *c, uint64_t index, int err, c
         hf_consensus_fail(c, err, "%s", why);
         return;
     }
-    c->membership->damage.unreadable_index = index;
+    if (index > c->membership->damage.unreadable_index) /* a read of several entries reports only its first */
+        c->membership->damage.unreadable_index = index;
     hf_members_damaged(c, why);
 }
