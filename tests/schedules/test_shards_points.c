@@ -181,6 +181,29 @@ START_TEST(test_r796_a_shard_is_released_after_its_hold_has_failed)
 }
 END_TEST
 
+/* The next point begins while the release of the failed one waits for the journal. */
+START_TEST(test_r796_the_next_point_does_not_cancel_a_release)
+{
+    struct sim *s = story_of_two(1, 0, 796);
+    struct node *slow = &s->nodes[_i];
+    struct story_answer made, next;
+
+    s->has_no_model = true;
+    story_connect(s, MAKER, &s->nodes[0]);
+    story_hang(s, slow, "hf-state", 2500);
+    story_send(s, MAKER, MAKE, &made);
+    while (!has_paused(s, slow))
+        ck_assert(story_step(s));
+    story_hang(s, slow, "hf-journal", 4000);
+    story_await(s, &made, WAIT_MS);
+    ck_assert_msg(strstr(made.text, "UNKNOWN") != NULL, "%s", made.text);
+    story_send(s, MAKER, MAKE "0", &next);
+    story_await(s, &next, 3000);
+    ck_assert_str_eq(next.text, "OK");
+    story_end(s);
+}
+END_TEST
+
 START_TEST(test_r561_two_points_at_once_both_succeed)
 {
     struct sim *s = story_of_two(1, 0, 561);
@@ -247,6 +270,7 @@ TCase *point_cases(void)
     tcase_add_loop_test(tc, test_r560_no_shard_waits_for_a_slower_one, 0, 3);
     tcase_add_test(tc, test_r560_a_lease_survives_a_long_hold);
     tcase_add_loop_test(tc, test_r796_a_shard_is_released_after_its_hold_has_failed, 0, 4);
+    tcase_add_loop_test(tc, test_r796_the_next_point_does_not_cancel_a_release, 0, 2);
     tcase_add_test(tc, test_r561_two_points_at_once_both_succeed);
     tcase_add_test(tc, test_r562_a_partial_point_is_void_after_its_hold_has_expired);
     return tc;

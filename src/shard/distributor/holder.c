@@ -39,6 +39,7 @@ struct hf_holder {
     char error[256];
     uint32_t n_parts;
     struct part parts[HF_SHARDS_MAX];
+    struct hf_call *late_releases[HF_SHARDS_MAX]; /* by shard, for points that have been replaced */
 };
 
 static uint64_t now_ms(const struct hf_holder *h)
@@ -64,7 +65,7 @@ static void note_error(const struct part *p, struct hf_slice why)
 
 /* ---- commands ------------------------------------------------------------------------------------ */
 
-static void submit(struct part *p, const char *name, uint64_t argument, hf_call_cb *cb)
+static void submit(struct part *p, struct hf_call **slot, const char *name, uint64_t argument, hf_call_cb *cb)
 {
     const struct hf_holder *h = p->h;
     char id[24], n_shards[24], text[24];
@@ -73,7 +74,7 @@ static void submit(struct part *p, const char *name, uint64_t argument, hf_call_
                                hf_slice(text, hf_format_int64(text, (int64_t)argument))};
 
     p->since_ms = now_ms(h);
-    hf_lane_call(hf_lane_open(hf_mesh_dispatcher(h->mesh, p->shard)), &p->call,
+    hf_lane_call(hf_lane_open(hf_mesh_dispatcher(h->mesh, p->shard)), slot,
                  &(struct hf_call_spec){.words = {words, 4}, .cb = cb, .data = p});
 }
 
@@ -99,7 +100,7 @@ static void hold_part(struct part *p)
     p->hold_ms = HF_POINT_PAUSE_MS + HOLD_LATENCIES * p->latency_ms;
     if (p->hold_ms > HF_POINT_HOLD_MS_MAX)
         p->hold_ms = HF_POINT_HOLD_MS_MAX;
-    submit(p, HF_COMMAND_POINT_HOLD, p->hold_ms, on_held);
+    submit(p, &p->call, HF_COMMAND_POINT_HOLD, p->hold_ms, on_held);
 }
 
 static void on_released(void *data, struct hf_dispatch_req *req)
@@ -110,7 +111,7 @@ static void on_released(void *data, struct hf_dispatch_req *req)
 static void release_part(struct part *p)
 {
     p->is_held = false;
-    submit(p, HF_COMMAND_POINT_RELEASE, p->h->phase == KEEPING, on_released);
+    submit(p, &p->call, HF_COMMAND_POINT_RELEASE, p->h->phase == KEEPING, on_released);
 }
 
 /* ---- turns --------------------------------------------------------------------------------------- */
@@ -184,6 +185,21 @@ static void on_timer(struct hf_timer *timer)
 
 /* ---- life ---------------------------------------------------------------------------------------- */
 
+static void ignore_reply(void *data, struct hf_dispatch_req *req)
+{
+    (void)data;
+    (void)req;
+}
+
+/* The releases of a canceled point outlast it (R796). While one is pending, that shard has not replied to a later hold
+ * either, so such a hold was not extended and expires soon. */
+static void release_late(struct hf_holder *h)
+{
+    for (struct part *p = h->parts; p < h->parts + h->n_parts && h->phase == CANCELING; p++)
+        if ((p->is_held || p->call) && !h->late_releases[p->shard])
+            submit(p, &h->late_releases[p->shard], HF_COMMAND_POINT_RELEASE, 0, ignore_reply);
+}
+
 static void forget(struct hf_holder *h)
 {
     for (; h->n_parts != 0; h->n_parts--)
@@ -200,6 +216,7 @@ bool hf_holder_begin(struct hf_holder *h, const struct hf_hold *hold)
     for (uint32_t shard = 0; shard < hold->n_shards; shard++)
         if (!(hold->without >> shard & 1) && level_of(h, shard) < HF_LEVEL_ISOLATION)
             return false;
+    release_late(h);
     forget(h);
     for (uint32_t shard = 0; shard < hold->n_shards; shard++)
         if (!(hold->without >> shard & 1))
@@ -235,6 +252,8 @@ void hf_holder_close(struct hf_holder *h)
     if (h == NULL)
         return;
     forget(h);
+    for (uint32_t shard = 0; shard < HF_SHARDS_MAX; shard++)
+        hf_call_cancel(&h->late_releases[shard]);
     h->env->timer_stop(h->env, &h->timer);
     hf_free(h);
 }
