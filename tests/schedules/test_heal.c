@@ -306,6 +306,29 @@ START_TEST(test_r73_the_verdict_survives_a_power_loss)
 }
 END_TEST
 
+/* The record of repairs cannot be written, but the verdict can. */
+START_TEST(test_a_repair_is_counted_although_its_record_fails_before_a_power_loss)
+{
+    struct sim *s = story_new(7310);
+    struct node *bad = begin_with_a_verdict(s, 3);
+    struct hf_repairs repairs;
+    char dir[16];
+
+    hf_sim_disk_fail_at(hf_sim_disk_of(bad), HF_SIM_WRITE, "repairs", 1, HF_E_IO, false, 1);
+    story_hang(s, bad, "hf-snapshot", 3000);
+    allow_repair(s, bad);
+    story_until(s, 1, hf_sim_disk_failures(hf_sim_disk_of(bad), NULL) != 0);
+    story_run(s, 100);
+    story_crash(s, bad);
+    story_start(s, bad);
+    story_until(s, 100, !is_bad(s, bad));
+    snprintf(dir, sizeof dir, "/n%u", bad->number + 1);
+    hf_repairs_load(hf_sim_node_env(bad->fake)->fs, dir, &repairs);
+    ck_assert_uint_eq(repairs.counts[HF_REPAIR_STATE], 1);
+    story_end(s);
+}
+END_TEST
+
 START_TEST(test_r772_the_source_is_hurried_only_if_its_commit_takes_long)
 {
     struct sim *s = story_new(7720);
@@ -568,6 +591,7 @@ TCase *heal_cases(void)
     tcase_add_test(tc, test_r72_a_full_journal_is_cut_when_no_other_member_lags);
     tcase_add_loop_test(tc, test_r47_a_gap_does_not_hide_that_a_user_was_recreated, 0, 3);
     tcase_add_test(tc, test_r73_the_verdict_survives_a_power_loss);
+    tcase_add_test(tc, test_a_repair_is_counted_although_its_record_fails_before_a_power_loss);
     tcase_add_test(tc, test_r772_the_source_is_hurried_only_if_its_commit_takes_long);
     tcase_add_test(tc, test_r788_a_state_that_was_full_is_repaired);
     return tc;

@@ -159,6 +159,8 @@ void hf_heal_run_work(struct hf_job *job)
     struct hf_heal_work *w = job->data;
 
     w->rc = w->saves_repairs ? hf_repairs_save(w->fs, w->dir, &w->repairs) : 0;
+    if (w->rc != 0) /* so that a start before the retry counts the repair */
+        w->verdict.is_counted = false;
     for (uint64_t g = w->file_number; w->saves_verdict && g <= w->last_file_number; g++) {
         int rc = save_verdict(w, g);
 
