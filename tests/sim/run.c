@@ -300,6 +300,15 @@ static void check_topics(struct sim *s, struct node *n)
         hf_sim_check_kafka(s, n);
 }
 
+/* A command may wait for a voter that needs a copy, and SQL has a longer timeout than the clients' patience. */
+static bool has_waiting_client(const struct sim *s)
+{
+    for (const struct client *c = s->clients; c < s->clients + CLIENTS; c++)
+        if (c->n_busy != 0 && hf_sim_now_ms(s) - c->busy[0]->started_ms > CLIENT_PATIENCE_MS / 2)
+            return true;
+    return false;
+}
+
 /* Several members that share a low transfer-rate can need longer than SERVE_MS or CONVERGE_MS for their copies. */
 static void lift_transfer_rate(struct sim *s)
 {
@@ -350,7 +359,7 @@ void hf_sim_settle(struct sim *s)
     while (!hf_sim_is_over(s) && hf_sim_now_ms(s) < deadline && !is_settled) {
         bool is_idle;
 
-        if (s->snapshot_rate != 0 && hf_sim_now_ms(s) >= deadline - CONVERGE_MS / 2)
+        if (s->snapshot_rate != 0 && (hf_sim_now_ms(s) >= deadline - CONVERGE_MS / 2 || has_waiting_client(s)))
             lift_transfer_rate(s);
         run_turns(s, hf_sim_now_ms(s) + 100, true);
         hf_sim_watch(s);
