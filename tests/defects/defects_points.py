@@ -89,3 +89,8 @@ defect("failed-hold-remains", "R796", "a shard is not released after the extensi
        ("src/shard/distributor/holder.c", "p->is_held = error.len != 0 ||",
         "p->is_held = (!$failed-hold-remains && error.len != 0) ||"),
        case="schedules test_r796_a_shard_is_released_after_its_hold_has_failed")
+
+defect("next-point-cancels-release", "R796", "the next restore point cancels the releases of a failed one",
+       ("src/shard/distributor/holder.c", "    release_late(h);\n",
+        "    if (!$next-point-cancels-release)\n        release_late(h);\n"),
+       case="schedules test_r796_the_next_point_does_not_cancel_a_release")

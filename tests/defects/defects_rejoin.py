@@ -55,3 +55,8 @@ defect("demoted-node-trusts-its-log", "R280", "a restarted node stops asking for
         "        (!c->membership->may_be_demoted ||\n"
         "         ($demoted-node-trusts-its-log && hf_consensus_leader(c) != 0))) {\n"),
        case="schedules test_r280_a_node_that_missed_its_demotion_gets_its_vote_back")
+
+defect("blocked-leader-stays", "R797", "a leader stays although a majority needs an entry that it cannot read",
+       ("src/raft/members/damage.c", "is_blocked = n_able < half &&",
+        "is_blocked = !$blocked-leader-stays && n_able < half &&"),
+       case="schedules test_r797_a_leader_that_cannot_read_what_a_majority_needs_is_replaced")

@@ -71,3 +71,8 @@ defect("scrub-skips-blocks", "R84", "the scrub does not read the blocks of topic
        ("src/shard/integrity/scrub.c", "s->step == STEP_ROWS && !s->config.records ?",
         "s->step == STEP_ROWS && (!s->config.records || $scrub-skips-blocks) ?"),
        case="schedules test_the_scrub_finds_a_damaged_block")
+
+defect("late-block-stays", "R80", "the file of a dropped segment stays after a late block has created it again",
+       ("src/storage/records/write.c", "    records_note_fetched(r, segment);\n",
+        "    if (!$late-block-stays)\n        records_note_fetched(r, segment);\n"),
+       case="schedules test_r80_a_late_block_does_not_bring_back_a_dropped_file")
