@@ -121,6 +121,24 @@ START_TEST(test_damage_is_found_at_each_step_of_the_switch)
 }
 END_TEST
 
+START_TEST(test_damage_is_found_before_the_new_file_is_renamed)
+{
+    struct sim *s = story_of(3, 6206);
+    struct node *n = story_other(s, story_leader_now(s), NULL);
+    struct hf_integrity *integrity = hf_replica_integrity(n->node);
+
+    s->heals = true;
+    hf_replica_set_repair_policy(n->node, (struct hf_repair_policy){.is_enabled = true});
+    story_run(s, 3000); /* the databases get their checksums */
+    story_hang(s, n, "hf-meta", 1000);
+    hf_state_rewrite(hf_replica_state(n->node));
+    story_until(s, 1, story_member(n)->switching.is_active);
+    hf_integrity_report(integrity, HF_FAULT_STATE, 0, "a page fails its checksum");
+    story_until(s, 100, !hf_integrity_is_state_bad(integrity));
+    story_end(s);
+}
+END_TEST
+
 TCase *compaction_cases(void)
 {
     TCase *tc = tcase_create("compaction");
@@ -129,5 +147,6 @@ TCase *compaction_cases(void)
     tcase_add_loop_test(tc, test_r62_what_is_written_during_a_rewrite_is_in_the_new_file, 0, 4);
     tcase_add_test(tc, test_r62_power_loss_at_each_step_of_a_compaction);
     tcase_add_test(tc, test_damage_is_found_at_each_step_of_the_switch);
+    tcase_add_test(tc, test_damage_is_found_before_the_new_file_is_renamed);
     return tc;
 }

@@ -194,11 +194,16 @@ static void begin(struct rewriter *r)
 struct free_job {
     struct hf_job job;
     struct hf_rewrite *rw;
+    bool is_switching; /* another thread renames the new file, and would stop the node if it were missing */
 };
 
 static void run_free(struct hf_job *job)
 {
-    hf_rewrite_free(((struct free_job *)job->data)->rw);
+    struct free_job *f = job->data;
+
+    if (f->is_switching)
+        hf_rewrite_leave_file(f->rw);
+    hf_rewrite_free(f->rw);
 }
 
 static void on_freed(struct hf_job *job)
@@ -214,7 +219,8 @@ static void abandon(struct rewriter *r)
     if (!r->rw)
         return;
     f = hf_calloc(1, sizeof *f);
-    *f = (struct free_job){.job = {.data = f, .run = run_free, .done = on_freed}, .rw = r->rw};
+    *f = (struct free_job){
+        .job = {.data = f, .run = run_free, .done = on_freed}, .rw = r->rw, .is_switching = r->is_switching};
     st->env->executor_submit(st->env, st->write_executor, &f->job);
     st->env->timer_stop(st->env, &r->timer);
     atomic_store(&r->is_canceled, true);

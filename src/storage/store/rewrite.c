@@ -49,7 +49,7 @@ struct hf_rewrite {
     struct changed changed[COPY_TABLES];
     int64_t n_owed;                 /* rows by which the copy has to advance before the next generation */
     bool is_cleared, has_committed; /* by a generation: since the copy began, and since it was last complete */
-    bool is_unlinked;
+    bool is_unlinked, is_file_left;
     struct connection old; /* the writer's previous connection */
     int err;
     char why[512];
@@ -578,12 +578,18 @@ struct hf_rewrite *hf_rewrite_new(struct hf_writer *w, const struct hf_rewrite_c
     return rw;
 }
 
+void hf_rewrite_leave_file(struct hf_rewrite *rw)
+{
+    rw->is_file_left = true;
+}
+
 void hf_rewrite_free(struct hf_rewrite *rw)
 {
     if (!rw)
         return;
     stop_copying(rw);
-    (void)delete_new_file(rw); /* on failure, the next start deletes it */
+    if (!rw->is_file_left)
+        (void)delete_new_file(rw); /* on failure, the next start deletes it */
     connection_close(&rw->old);
     vfs_prints_release(rw->prints);
     hf_free(rw->old_path);

@@ -43,6 +43,8 @@ struct hf_rewrite_config {
 struct hf_rewrite;
 /* Any thread; nothing is read or written yet. */
 struct hf_rewrite *hf_rewrite_new(struct hf_writer *w, const struct hf_rewrite_config *config);
+/* On the writer's thread. The new file is left to the caller, who may be renaming it. */
+void hf_rewrite_leave_file(struct hf_rewrite *rw);
 /* On the writer's thread, before the writer is freed. Deletes the new file unless it has been renamed. */
 void hf_rewrite_free(struct hf_rewrite *rw);
 /* The temporary name of the new file for a database; the caller frees it. */
