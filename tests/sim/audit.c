@@ -436,6 +436,8 @@ static bool was_awaited(const struct shard *sh, int32_t slot, uint64_t index)
 {
     const struct shard_map *m = hf_sim_map_at(sh, index);
 
+    if (slot == HF_SLOT_SEVERAL) /* the first split was canceled */
+        return may_run(sh, slot, UINT64_MAX);
     return slot >= 0 && m && (m->map->n_shards == sh->id || m->map->split.parent == sh->id) &&
            hf_map_is_waiting(m->map, (uint32_t)slot) && hf_sim_serves(sh, (uint32_t)slot, UINT64_MAX);
 }
