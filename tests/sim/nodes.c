@@ -579,13 +579,15 @@ static void check_file(void *data, const char *name)
     /* A failed sync may damage the state. Even without auto-repair, a copy replaces it if the node falls behind. */
     bool is_kept = (f->s->heals || f->n->disk_trouble.has_failed) && strncmp(name, "damaged-", strlen("damaged-")) == 0;
 
-    for (size_t i = 0; i < sizeof records / sizeof records[0]; i++)
-        is_kept |= strcmp(name, records[i]) == 0;
+    /* A crash leaves the temporary file of a record until that is replaced again. */
+    for (size_t i = 0; i < sizeof records / sizeof records[0]; i++) {
+        size_t n = strlen(records[i]);
+
+        is_kept |= strncmp(name, records[i], n) == 0 && (name[n] == 0 || strcmp(name + n, ".tmp") == 0);
+    }
     /* The confirmation of a copy may need every voter. */
     is_kept |=
         (strcmp(name, "unconfirmed") == 0 || strcmp(name, "disputed") == 0) && hf_sim_has_dead_member(f->s, f->n);
-    /* Left by a power loss, until the file is replaced again. */
-    is_kept |= strcmp(name, "CURRENT.tmp") == 0;
     if (!is_state && !is_reserve && !is_kept)
         hf_sim_complain(f->s, "node %u left the file %s behind", f->n->number + 1, name);
 }
