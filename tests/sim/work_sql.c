@@ -111,17 +111,22 @@ static bool has_expired(const struct request *r, const struct hf_step_result *st
            hf_slice_is(step->code, "SQLITE_ABORT") && hf_slice_is(step->message, hf_pages_strerror(HF_E_LIMIT));
 }
 
-/* A named database is looked up before the first step, so a disk error there fails the whole request. */
+static bool may_be_damaged(const struct sim *s)
+{
+    return (s->faults & (FAULTS_HEALED | FAULT_ROT | FAULT_EIO | FAULT_FULL)) != 0;
+}
+
+/* A named database is looked up before the first step, so a disk error or damage there fails the whole request. */
 static bool is_catalog_unreadable(const struct sim *s, const struct request *r)
 {
-    return s->tally[TALLY_EIO] != 0 && database_of(r) != 0 &&
-           is_error(r, "SQLITE_IOERR cannot read the state database");
+    return database_of(r) != 0 &&
+           ((s->tally[TALLY_EIO] != 0 && is_error(r, "SQLITE_IOERR cannot read the state database")) ||
+            (may_be_damaged(s) && is_error(r, "SQLITE_IOERR the state database is damaged")));
 }
 
 /* Returns true with the last step if all steps have succeeded. A failure needs an explanation. */
 static bool has_succeeded(struct sim *s, struct request *r, struct hf_slice reply, struct hf_step_result *step)
 {
-    bool may_be_damaged = (s->faults & (FAULTS_HEALED | FAULT_ROT | FAULT_EIO | FAULT_FULL)) != 0;
     struct hf_results results;
 
     if (!hf_sim_sql_results(reply, &results)) {
@@ -139,7 +144,7 @@ static bool has_succeeded(struct sim *s, struct request *r, struct hf_slice repl
             return false;
         if (is_early && database_of(r) == DROPPED)
             s->sql.databases[DROPPED].has_tables = false;
-        if (!is_early && !may_be_damaged && !has_expired(r, step) &&
+        if (!is_early && !may_be_damaged(s) && !has_expired(r, step) &&
             !hf_slice_is(step->code, HF_SQL_TRANSACTION_ABORTED) &&
             !hf_slice_is(step->code, HF_SQL_TRANSACTION_TIMEOUT))
             hf_sim_complain(s, "an SQL statement has failed: %.*s", (int)step->message.len,
