@@ -10,14 +10,15 @@
 /* The clock may be ahead by this: a node that was just told of it adds what its own boot clock has gained. */
 #define AHEAD_MS 50
 /* It may be behind by the delay of the last leader's reading. A single fault delays a message by up to DELAY_MS, and
- * consecutive pauses of the receiver by their sum. */
+ * consecutive pauses of the receiver by their sum. A node that passes the reading on may have been paused too. */
 #define DELAY_MS  8000
 #define BEHIND_MS 1000
 
 static void check_shard(struct sim *s, struct shard *sh)
 {
     uint64_t now = hf_sim_now_ms(s), term = 0, from;
-    int64_t passed, counted, delay_ms = s->longest_pause_ms > DELAY_MS ? (int64_t)s->longest_pause_ms : DELAY_MS;
+    int64_t paused_ms = 2 * (int64_t)s->longest_pause_ms;
+    int64_t passed, counted, delay_ms = paused_ms > DELAY_MS ? paused_ms : DELAY_MS;
     struct node *leader = NULL;
     bool is_new = false, is_known = false; /* the clock that was the cluster's, by somebody */
 
