@@ -68,10 +68,8 @@ defect("sole-voter-keeps-its-term", "R32", "the one voter of a restarted cluster
        case="schedules test_r32_a_sole_voter_comes_back_in_a_new_term")
 
 defect("hung-disk-leads-on", "R23", "a leader whose disk hangs keeps its followers loyal",
-       ("src/raft/consensus/send.c",
-        "    return c->raft.state == RAFT_LEADER && hf_journal_stall_ms(c->journal) > hf_consensus_hung_ms(c);",
-        "    return !$hung-disk-leads-on && c->raft.state == RAFT_LEADER &&\n"
-        "           hf_journal_stall_ms(c->journal) > hf_consensus_hung_ms(c);"),
+       ("src/raft/consensus/send.c", "hf_journal_stall_ms(c->journal) > hf_consensus_hung_ms(c));",
+        "(!$hung-disk-leads-on && hf_journal_stall_ms(c->journal) > hf_consensus_hung_ms(c)));"),
        (DRIVER, "    if (stall_ms > HF_DISK_HUNG_EXIT_MS) {",
         "    if (stall_ms > HF_DISK_HUNG_EXIT_MS && !$hung-disk-leads-on) {"),
        case="schedules test_r23_a_leader_whose_disk_hangs_is_replaced")
