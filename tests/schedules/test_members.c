@@ -468,8 +468,12 @@ START_TEST(test_r32_a_change_leaves_a_majority_that_needs_no_copy)
     ck_assert_int_ne(story_operate(s, l, HF_MEMBER_DEMOTE, other_id, "", &text), 0);
     ck_assert_msg(strstr(text, "needs a copy of the state") != NULL, "%s", text);
     ck_assert_str_eq(story_ask(s, 0, "SET k 1"), "OK");
-    if (_i == 1)
-        story_until(s, 100, !hf_consensus_other(story_member(l), behind->id)->needs_copy);
+    if (_i == 1) {
+        uint64_t last = hf_journal_next_index(story_member(l)->journal) - 1;
+        raft_index match = 0;
+
+        story_until(s, 1, raft_match_index(&story_member(l)->raft, behind->id, &match) == 0 && match >= last);
+    }
     ck_assert_int_eq(story_operate(s, l, HF_MEMBER_DEMOTE, _i == 1 ? other_id : behind_id, "", NULL), 0);
     story_end(s);
 }

@@ -206,8 +206,13 @@ bool hf_members_is_reachable(const struct hf_consensus *c, uint64_t id)
     return is_reachable(c, id);
 }
 
+/* The flag remains set for up to a second after the member has installed its copy. */
 static bool needs_copy(const struct hf_consensus *c, uint64_t id)
 {
+    raft_index match = 0;
+
+    if (raft_match_index(&c->raft, id, &match) == 0 && match + 1 >= hf_journal_first_index(c->journal))
+        return false;
     for (const struct hf_other *o = c->others; o < c->others + c->n_others; o++)
         if (o->id == id)
             return o->needs_copy;
