@@ -48,11 +48,13 @@ layers = {
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'mesh', 'distributor', 'route', 'operate', 'broker', 'compactor',
     'tier', 'archiver', 'evictor', 'quota', 'tables', 'split', 'reaper', 'replica'],
   'front': ['local', 'client', 'load', 'notify', 'redis', 'kafka', 'http', 'ui', 'hrana'],
-  'programs': ['reach', 'extension', 'config', 'supervisor', 'server', 'tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'tenants', 'topics',
-    'bench', 'rebalance', 'dev', 'setup', 'docgen'],
+  'server': ['config', 'supervisor', 'server'],
+  'extension': ['reach', 'extension'],
+  'tool': ['tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'tenants', 'topics', 'bench', 'rebalance',
+    'dev', 'setup', 'docgen'],
 }
 inc = include_directories('include', 'src/common', 'src/raft', 'src/storage', 'src/machine', 'src/shard', 'src/front',
-  'src/programs')
+  'src/server', 'src/extension', 'src/tool')
 foreach layer, folders : layers
   foreach folder : folders
     subdir('src' / layer / folder)

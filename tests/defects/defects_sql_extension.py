@@ -1,7 +1,7 @@
 """The SQLite extension and SQL.PAGES. The simulator does not contain the library, so its defects need the harness."""
 from defects import defect
 
-LIBRARY = "src/programs/extension/"
+LIBRARY = "src/extension/extension/"
 LISTS = "--extension --workload sql --faults client,pause --quiet 0.5"
 BANK = "--extension --workload bank --faults client,net --clients 12 --quiet 0.5"
 

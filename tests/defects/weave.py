@@ -99,7 +99,7 @@ __attribute__((constructor)) static void read_defect(void)
 # What makes a woven tree what it is; not defects.
 OWN_EDITS = [
     ("src/common/base/meson.build", "base_plain_files = files(", "base_plain_files = files('defect.c', "),
-    ("src/programs/server/main.c", "    code = hf_server_prepare(s);\n",
+    ("src/server/server/main.c", "    code = hf_server_prepare(s);\n",
      '    HF_LOG_WARN("main", "this program holds seeded defects: it is for tests alone", "on=%s",\n'
      '                getenv("HOLDFAST_DEFECT") ? getenv("HOLDFAST_DEFECT") : "none");\n'
      '    code = hf_server_prepare(s);\n'),

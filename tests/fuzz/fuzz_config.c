@@ -131,7 +131,7 @@ static void put_file(struct hf_fs *fs, const char *path, const uint8_t *data, si
     fs->close(fs, f);
 }
 
-/* The steps of src/programs/config/keep.c. */
+/* The steps of src/server/config/keep.c. */
 static void set_local(struct hf_config *c, struct hf_fs *fs, struct hf_slice name, struct hf_slice value)
 {
     struct hf_buf text = {0};

@@ -114,13 +114,17 @@ LAYERS = {
         "ui": "client command http redis uv acl",
         "hrana": "acl client command http pipeline redis tls",
     },
-    "programs": {
-        "reach": "",
-        "extension": "dialect pipeline reach",
+    "server": {
         "config": "consensus datadir defaults entry",
         "supervisor": "config datadir uv",
         "server": "apply mesh audit cipher client command config datadir distributor hrana http kafka libcurl local "
                   "members notify object records redis replica script store supervisor trace ui uv acl load tenant",
+    },
+    "extension": {
+        "reach": "",
+        "extension": "dialect pipeline reach",
+    },
+    "tool": {
         "tool": "acl command config dialect local reach resp store tls uv",
         "replay": "tool common apply archive batch cipher command config datadir entry group inspect local object rdb "
                   "records acl coord pipeline placement script sql store tenant topic transaction types uv",
@@ -141,7 +145,7 @@ LAYERS = {
     },
 }
 # Layers that do not include each other in either direction.
-INDEPENDENT = [{"raft", "storage"}]
+INDEPENDENT = [{"raft", "storage"}, {"server", "extension"}]
 # Other folders may include <folder>/<folder>.h, and these headers:
 PUBLIC = {
     "value": "read reply",
@@ -211,6 +215,8 @@ PUBLIC = {
     "data": "backup_file backup_set backup_tenant export_sqlite fence offline segments sharded state_file",
     "import": "copy tenant",
 }
+# In the next tables, a name that ends with a slash is a layer, and any other a folder.
+PROGRAMS = "server/ extension/ tool/"
 # Each library is known to these folders or layers only.
 LIBRARIES = {
     "raft.h": "consensus",
@@ -220,7 +226,7 @@ LIBRARIES = {
     "lualib.h": "script",
     "lua-cjson.h": "script",
     "lua-bitop.h": "script",
-    "sqlite3.h": "storage extension",
+    "sqlite3.h": "storage/ extension",
     "sqlite3ext.h": "extension",
     "pcre2.h": "dialect",
     "xxhash.h": "base",
@@ -231,7 +237,7 @@ LIBRARIES = {
     "jansson.h": "data topics ui trace object",
     "curl/curl.h": "libcurl",
     "openssl/ssl.h": "tls tool setup bench extension",
-    "hiredis/hiredis.h": "programs",
+    "hiredis/hiredis.h": "tool/",
     "histedit.h": "tool",
 }
 # Functions that are not called in src: name -> why.
@@ -245,17 +251,17 @@ BANNED = {
 }
 # Functions that only these folders or layers call: the world reaches all other code through hf_env and hf_fs.
 CONFINED = {
-    "clock_gettime gettimeofday time getrandom uv_now uv_hrtime": "base uv programs",
+    "clock_gettime gettimeofday time getrandom uv_now uv_hrtime": f"base uv {PROGRAMS}",
     "sleep usleep nanosleep exec": "server extension",
     "malloc calloc realloc": "extension reach",  # hf_malloc, which other code calls, ends the process if it fails
     "fork": "server dev supervisor",  # the relay of holdfast dev add --delay
-    "posix_spawn execlp": "programs",  # holdfast dev starts the nodes of a cluster on one machine
-    "printf puts putchar": "programs",
-    "open write pwrite fsync fdatasync rename unlink ftruncate connect accept": "base uv programs",
-    "socket": "base uv programs",
+    "posix_spawn execlp": PROGRAMS,  # holdfast dev starts the nodes of a cluster on one machine
+    "printf puts putchar": PROGRAMS,
+    "open write pwrite fsync fdatasync rename unlink ftruncate connect accept": f"base uv {PROGRAMS}",
+    "socket": f"base uv {PROGRAMS}",
 }
 ALLOWED_CALLS = {
-    ("src/programs/tool/edit.c", "setlocale"): "the tool's line editor reads what a terminal sends",
+    ("src/tool/tool/edit.c", "setlocale"): "the tool's line editor reads what a terminal sends",
     ("src/machine/coord/user.c", "getrandom"): "ACL GENPASS, which a node answers itself",
     ("src/common/base/mem.c", "malloc"): "this is hf_malloc",
     ("src/common/base/mem.c", "calloc"): "this is hf_calloc",
@@ -282,8 +288,8 @@ CPPCHECK_WRONG = {
     "uninitvar:*src/raft/consensus/receive.c": "an insertion sort: only places below `at` are read, which were written",
 }
 GENERATED = {
-    "docs/reference/commands.md": ["src/programs/docgen/cmddoc"],
-    "docs/reference/redis-commands.md": ["src/programs/docgen/cmddoc", "redis"],
+    "docs/reference/commands.md": ["src/tool/docgen/cmddoc"],
+    "docs/reference/redis-commands.md": ["src/tool/docgen/cmddoc", "redis"],
     "docs/reference/configuration.md": ["holdfastd", "--print-docs"],
     "docs/reference/cli.md": ["deploy/install/manual.py", "--reference", "holdfast"],
     "deploy/holdfast.conf": ["holdfastd", "--print-config"],
@@ -427,7 +433,7 @@ def check_includes(root):
             is_ours = m.group(1) == '"' and (root / "src" / layer_of.get(target, "") / name).is_file()
             library = next((n for n in LIBRARIES if name == n or name.startswith(n.removesuffix(".h") + "/")), None)
             if library and not is_ours:
-                if not {layer, folder} & set(LIBRARIES[library].split()):
+                if not {f"{layer}/", folder} & set(LIBRARIES[library].split()):
                     yield f"{place}: {name} is included in {LIBRARIES[library]} only"
             elif m.group(1) == '"':
                 if not header or ".." in name:
@@ -453,7 +459,7 @@ def check_calls(root):
         for m in pattern.finditer(code):
             name = m.group(1)
             why, where = table[name]
-            if path.parts[1] in where or path.parent.name in where:
+            if f"{path.parts[1]}/" in where or path.parent.name in where:
                 continue
             if (str(path), name) in ALLOWED_CALLS:
                 used.add((str(path), name))
@@ -683,7 +689,9 @@ BAD_FILES = [
     ("includes", "src/machine/apply/bad.c", '#include "apply/gone.h"\n', "there is no apply/gone.h"),
     ("includes", "src/raft/journal/bad.c", "  #  include <raft.h>\n", "in consensus only"),
     ("includes", "src/front/redis/bad.c", '#include "raft/uv.h"\n', "in consensus only"),
-    ("includes", "src/machine/apply/bad.c", "#include <sqlite3.h>\n", "in storage extension only"),
+    ("includes", "src/machine/apply/bad.c", "#include <sqlite3.h>\n", "in storage/ extension only"),
+    ("includes", "src/server/server/bad.c", '#include "tool/client.h"\n', "server may not include tool"),
+    ("includes", "src/tool/shell/bad.c", "#include <zstd.h>\n", "in archive batch data tool only"),
     ("scripts", "tests/bad.py", "from test_other import helper\n", "bad.py:1: imports a module with tests"),
     ("includes", "src/utils/bad.c", "\n", "no row in the table"),
     ("includes", "src/raft/store/bad.c", "\n", "no row in the table"),
@@ -723,7 +731,7 @@ BAD_FILES = [
 # Files with which the checks must be content.
 GOOD_FILES = [
     ("includes", "src/machine/apply/a.h", '#include "base/mem.h"\n#include "command/command.h"\n#include <stdio.h>\n'),
-    ("includes", "src/programs/server/main.c", '#include "command/command.h"\n#include "uv/uv_env.h"\n'),
+    ("includes", "src/server/server/main.c", '#include "command/command.h"\n#include "uv/uv_env.h"\n'),
     ("calls", "src/front/redis/good.c", '/* atoi(x) */ hf_malloc(3); p->time(x); f("atoi(x)"); uptime(3);\n'),
     ("text", "docs/good.md", "/var/lib/holdfast, $HOME/x\n"),
     ("docs", "README.md", "[x](https://example.org/#z) [y](docs/y.md) `src/machine/apply/apply.h`\n"),
@@ -734,7 +742,8 @@ GOOD_FILES = [
 def check_selftest(_):
     """Each check finds what it is there for."""
     for layers, want in (({"common": {"a": "b", "b": ""}}, "not listed before it"),
-                         ({"raft": {"a": ""}, "storage": {"b": "a"}}, "storage may not use raft")):
+                         ({"raft": {"a": ""}, "storage": {"b": "a"}}, "storage may not use raft"),
+                         ({**LAYERS, "server": {"server": "tool"}}, "server includes tool, which is not listed")):
         if not any(want in fault for fault in faults_of_layers(layers)):
             yield f"includes: {layers} must be reported with '{want}'"
     seams = {"common/base/mem.h", "common/uv/uv_env.h", "storage/store/internal.h", "machine/command/command.h",

@@ -1,4 +1,4 @@
-/* sql_limits.h: the limits on users' SQL. Each field follows settings (programs/config/table.c) that can change at run
+/* sql_limits.h: the limits on users' SQL. Each field follows settings (server/config/table.c) that can change at run
  * time, so a job takes a copy when it starts. */
 #ifndef HF_BASE_SQL_LIMITS_H
 #define HF_BASE_SQL_LIMITS_H

@@ -14,7 +14,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* The defaults of programs/config/table.c. */
+/* The defaults of server/config/table.c. */
 #define INTERVAL_MS     5000u
 #define BASE_INTERVAL_S 86400u
 #define RETENTION_S     604800u

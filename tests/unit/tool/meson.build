@@ -1,4 +1,4 @@
-# unit tests of src/programs/tool
+# unit tests of src/tool/tool
 test_tools = executable('test_tools', files('test_bench.c'),
   objects: bench_lib.extract_objects('answer.c', 'keys.c', 'request.c', 'result.c'),
   dependencies: [base_dep, hiredis_tool_dep, check_dep])

@@ -114,13 +114,12 @@ static void put_group(struct hf_buf *out, const char *title, const char *names)
 void redisdoc_markdown(struct hf_buf *out)
 {
     hf_buf_printf(
-        out,
-        "# Commands of Redis 8\n\n"
-        "This page is generated from the command table of the server (`src/programs/docgen/redisdoc.c`); do not edit "
-        "it. \"Yes\" means that replies and errors are those of Redis. The error of a missing command includes "
-        "the text after \"no\". "
-        "[redis-compatibility.md](../use/redis-compatibility.md) describes differences that concern many "
-        "commands, and [commands.md](commands.md) lists Holdfast's own commands.\n");
+        out, "# Commands of Redis 8\n\n"
+             "This page is generated from the command table of the server (`src/tool/docgen/redisdoc.c`); do not edit "
+             "it. \"Yes\" means that replies and errors are those of Redis. The error of a missing command includes "
+             "the text after \"no\". "
+             "[redis-compatibility.md](../use/redis-compatibility.md) describes differences that concern many "
+             "commands, and [commands.md](commands.md) lists Holdfast's own commands.\n");
     for (const struct hf_redis_group *group = hf_redis_groups; group->title != NULL; group++)
         put_group(out, group->title, group->names);
     put_group(out, "Bundled modules", "json.* ft.* ts.* bf.* cf.* cms.* topk.* tdigest.*");
