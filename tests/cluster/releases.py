@@ -14,11 +14,11 @@ import time
 from harness import HOLDFASTD, Skip
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-RELEASES = {3: "0462b04", 4: "6cce441", 5: "48baf259", 6: "399fc5e0"}  # by feature level: 0.1.0 to 0.4.0
+RELEASES = {3: "0462b04", 4: "6cce441", 5: "48baf259", 6: "399fc5e0", 7: "e62bbdfe"}  # by feature level: 0.1.0 to 0.5.0
 if os.environ.get("HOLDFAST_LONG"):
     RELEASES = {1: "675e5cabe0c956003f9245476c8d7dffc6a922dc", 2: "d72157b", **RELEASES}
 LAST_LEVEL = max(RELEASES)
-NEW_LEVEL = 7
+NEW_LEVEL = 8
 # Scripts can observe the address of Lua's memory, which AddressSanitizer moves (src/machine/script/memory.c).
 # Nodes with different addresses refuse each other, so every cluster of mixed releases needs this.
 ASAN_ADDRESS = "-DFIXED_ADDRESS=0x200000000000"
@@ -78,7 +78,10 @@ def build(commit, at, optimization):
     options = [f"-Doptimization={optimization}", "-Ddebug=false", "-Dwerror=false", "-Dtests=false"]
     if has_asan():
         options.append(f"-Dc_args={ASAN_ADDRESS}")
-    for command in (["meson", "setup", "build", *options], ["ninja", "-C", "build", "holdfastd", "holdfast"]):
+    programs = ["holdfastd", "holdfast"]
+    if os.path.exists(os.path.join(at, "include/holdfast/sqlite.h")):
+        programs.append("libholdfast-sqlite.so")
+    for command in (["meson", "setup", "build", *options], ["ninja", "-C", "build", *programs]):
         p = subprocess.run(command, cwd=at, env=env, capture_output=True, text=True)
         assert p.returncode == 0, f"release {commit} does not build: {p.stdout[-2000:]}{p.stderr[-2000:]}"
     print(f"     built the release {commit} in {time.monotonic() - began:.0f} s")

@@ -61,7 +61,7 @@ void hf_log_entry_unref(struct hf_log_entry *e); /* NULL allowed */
  * before applying an entry, a configuration or a state whose level is above its own.
  *
  * Each feature has a constant with the lowest level at which it may be used. Everything that the log, the state or the
- * messages between nodes did not have at level 6 belongs to level 7, until a release ships with that level. This
+ * messages between nodes did not have at level 7 belongs to level 8, until a release ships with that level. This
  * includes corrected results and changed defaults of anything that runs in an entry, such as a read called by a
  * script. */
 enum hf_level {
@@ -127,7 +127,8 @@ enum hf_level {
     HF_LEVEL_RELAY = 7,        /* events, subscribers, scripts and the use of sessions reach other shards */
     HF_LEVEL_TENANTS = 7,      /* tenants and their realms; more than 10,000 users */
     HF_LEVEL_PAGES = 7,        /* SQL.PAGES: programs that run SQLite themselves read and commit pages */
-    HF_LEVEL_MAX = 7           /* what this release supports */
+    HF_LEVEL_AUTOMATIC = 7,    /* an upgraded cluster stays here, so that it can return, until it is finalized */
+    HF_LEVEL_MAX = 8           /* what this release supports */
 };
 
 /* Membership requests, which come from operators' commands and joining nodes and are forwarded between nodes. The

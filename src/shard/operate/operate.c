@@ -120,7 +120,7 @@ static void on_raised(struct hf_propose_req *req, enum hf_fate fate, struct hf_s
 static uint32_t highest_level(const struct hf_operator *o)
 {
     const struct hf_map *map = hf_state_map(o->state);
-    uint32_t level = HF_LEVEL_MAX;
+    uint32_t level = hf_state_level(o->state) == 1 ? HF_LEVEL_MAX : HF_LEVEL_AUTOMATIC;
 
     if (hf_consensus_shard(o->consensus) != 0)
         return level;
