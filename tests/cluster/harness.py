@@ -47,6 +47,8 @@ CLEAN = {k: v for k, v in os.environ.items() if not k.startswith(("HOLDFAST", "A
 # The number of I/O threads, which otherwise follows the number of cores. Older releases ignore the variable.
 if os.environ.get("HF_TEST_IO_THREADS"):
     CLEAN["HOLDFAST_IO_THREADS"] = os.environ["HF_TEST_IO_THREADS"]
+if os.environ.get("HOLDFAST_DEFECT"):  # for a build with seeded defects
+    CLEAN["HOLDFAST_DEFECT"] = os.environ["HOLDFAST_DEFECT"]
 if in_tenant.NAME:
     CLEAN["HOLDFAST_LOGIN_AS"] = in_tenant.NAME
 # Sanitized builds on a small machine are slow; deadlines are for hangs, not for speed.

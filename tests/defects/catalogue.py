@@ -46,7 +46,7 @@ import defects_coordinator  # noqa: F401
 import defects_partitions  # noqa: F401
 import defects_tenants  # noqa: F401
 
-for path in sorted(pathlib.Path(__file__).parent.glob("defects_sql_*.py")):
+for path in sorted(pathlib.Path(__file__).parent.glob("defects_*.py")):  # the others follow by name
     importlib.import_module(path.stem)
 
 # R28 and R29 have none yet: a copy made without a read transaction, and a marker taken during an install, went

@@ -5,11 +5,13 @@ the id in place of ID) is C for "this defect is switched on". Two defects at one
 either.
 """
 import re
+import zlib
 from collections import namedtuple
 
 Edit = namedtuple("Edit", "file old new")
 
 DEFECTS = []
+EXEMPT = {}  # the reason, by rule
 
 
 class Defect:
@@ -18,7 +20,9 @@ class Defect:
         self.rules = rules.split()
         self.broken = broken          # a sentence for the table
         self.edits = edits
-        self.case = case              # "program test_name": a scripted case that fails; several apart by commas
+        # "PROGRAM TEST": a test that fails; several are separated by commas. PROGRAM is an executable of C tests, such
+        # as schedules, or a suite of tests/suites.txt on real nodes, such as cluster/tenant_core.
+        self.case = case
         self.jepsen = jepsen          # arguments of holdfast-jepsen; None: it is not asked
 
 
@@ -26,14 +30,20 @@ def defect(name, rules, broken, *edits, case="", jepsen=None):
     DEFECTS.append(Defect(name, rules, broken, [Edit(*e) for e in edits], case, jepsen))
 
 
+def exempt(rules, reason):
+    """These rules need no defect, because they guard neither acknowledged data nor the isolation of tenants."""
+    EXEMPT.update(dict.fromkeys(rules.split(), reason))
+
+
 def names_in(text):
     """The ids of the defects that a new text speaks of."""
     return re.findall(r"\$([a-z0-9-]+)", text)
 
 
-def macro(name):
-    return "HF_DEFECT_" + name.upper().replace("-", "_")
+def number(name):
+    """It depends on the name alone, so that a new defect changes only the files that it edits."""
+    return zlib.crc32(name.encode()) | 1
 
 
 def as_c(text):
-    return re.sub(r"\$([a-z0-9-]+)", lambda m: f"hf_defect({macro(m[1])})", text)
+    return re.sub(r"\$([a-z0-9-]+)", lambda m: f"hf_defect({number(m[1])}u /* {m[1]} */)", text)

@@ -1,18 +1,20 @@
 #!/usr/bin/env python3
 """Runs the tests against each seeded defect, and writes the table in tests/defects/results.md.
 
-    tests/defects/table.py [--only WORD] [--seeds N] [--jobs K] [--jepsen] [--part P] [--named] [--commit C]
+    tests/defects/table.py [--named | --part P | --jepsen] [--only WORD] [--seeds N] [--jobs K] [--commit C]
 
 The woven source (weave.py) is built once, in --dir (build-defects). Each defect of the catalogue is then tested with:
 
-  cases      the scripted case that the catalogue names and the other cases of its group; the failing ones are listed
+  cases      the tests that the catalogue names; each must pass without the defect, and fail with it
   simulator  the clusters of seeds 1..N, until --enough of them have failed
   harness    with --jepsen: holdfast-jepsen with the catalogue's arguments, up to --runs runs of 15 s, one at a time
 
-The script fails if none of the three detects a defect, if a defect's own scripted case misses it, or if any of them
-fails for the row `nothing`. Each result is saved in DIR/results.json immediately, with a hash of its inputs, so a later
-run repeats only what is missing or outdated. --only repeats the matching rows; the table still contains all known
-results. --write writes the table without running anything.
+--named runs the cases, and the harness for a defect that names none; it writes no table. The script fails if nothing
+detects a defect, if one of its cases misses it, or if a test fails for the row `nothing`.
+
+Each result is saved in DIR/results.json immediately, with a hash of its inputs, so a later run repeats only what is
+missing, outdated or wrong. --only repeats the matching rows; the table still contains all known results. --write
+writes the table without running anything.
 """
 import argparse
 import concurrent.futures
@@ -33,15 +35,19 @@ import time
 import weave
 from catalogue import DEFECTS
 
+sys.path.insert(0, str(weave.ROOT / "tests/runner"))  # first, because it has a module with the name of this script
+import table as suites  # noqa: E402
+import tasks  # noqa: E402
+
 PAGE = weave.HERE / "results.md"
-TEST_SECONDS = 20      # one test
-PROGRAM_SECONDS = 300  # one program
+TEST_SECONDS = 60      # one test of a C program
+PROGRAM_SECONDS = 600  # one program
 SEED_SECONDS = 20      # of processor time
 LOAD_SECONDS = 15
 NOTHING = "nothing"
 # The columns, and the folders besides src on which their programs depend.
 PARTS = {
-    "cases": ("tests/schedules/", "tests/sim/", "tests/unit/"),
+    "cases": ("tests/schedules/", "tests/sim/", "tests/unit/", "tests/golden/", "tests/cluster/", "tests/clients/"),
     "sim": ("tests/sim/",),
     "jepsen": ("tests/jepsen/",),
 }
@@ -49,9 +55,9 @@ PARTS = {
 
 def run(cmd, seconds, **env):
     """Returns the exit code and the output. On a timeout, kills the process group and returns None as the code."""
-    p = subprocess.Popen(["nice", *map(str, cmd)], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                         stderr=subprocess.STDOUT, text=True, errors="replace", start_new_session=True,
-                         env=dict(os.environ, **env))
+    p = subprocess.Popen([*tasks.namespace(), *map(str, cmd)], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                         stderr=subprocess.STDOUT, text=True, errors="replace", preexec_fn=os.setpgrp,
+                         cwd=weave.ROOT, env=dict(os.environ, **env))
     try:
         out, _ = p.communicate(timeout=seconds)
         return p.returncode, out
@@ -63,73 +69,32 @@ def run(cmd, seconds, **env):
 # ---- the three instruments -----------------------------------------------------------------------------------
 
 
-def run_tests(build, program, **env):
-    """Returns the exit code and the tests that ran, as {name: (group, passed)}."""
-    path = next(p for p in (build / "tests").rglob(program) if p.is_file())
-    code, out = run([path], PROGRAM_SECONDS, CK_FORK="yes", CK_DEFAULT_TIMEOUT=str(TEST_SECONDS),
-                    CK_VERBOSITY="verbose", **env)
-    tests = {}
-    for result, group, name in re.findall(r"^\S+:\d+:([PFE]):([^:]*):(\w+):", out, re.M):
-        tests[name] = (group, result == "P" and tests.get(name, (group, True))[1])
-    return code, tests
-
-
-class Groups:
-    """Maps each test to its group, which is the unit that runs for a defect. The groups are found by running each
-    program once without a defect."""
+class Cases:
+    """Runs single tests. Their program is an executable of the build, or a suite of tests/suites.txt on real nodes."""
 
     def __init__(self, build):
-        self.build, self.lock, self.programs = build, threading.Lock(), {}
+        self.build, self.suites = build, {suite.name: suite for suite in suites.read()}
+        self.without_defect = functools.cache(lambda program, test: self.passes(program, test, ""))
 
-    def tests_of(self, program):
-        with self.lock:
-            if program not in self.programs:
-                self.programs[program] = run_tests(self.build, program)[1]
-            return self.programs[program]
+    def passes(self, program, test, defect):
+        if "/" not in program:
+            path = next(p for p in (self.build / "tests").rglob(program) if p.is_file())
+            return run([path], PROGRAM_SECONDS, CK_FORK="yes", CK_DEFAULT_TIMEOUT=str(TEST_SECONDS),
+                       HF_TEST_NAME=test, HOLDFAST_DEFECT=defect)[0] == 0
+        [script] = [word for word in self.suites[program].command if word.endswith(".py")]
+        env = tasks.environment(suites.jobs_of(self.suites[program])[0], is_short=False)
+        env.update(HOLDFASTD=str(self.build / "holdfastd"), HOLDFAST_DEFECT=defect)
+        code, out = run([sys.executable, weave.ROOT / script, test], PROGRAM_SECONDS, **env)
+        return code == 0 and (defect != "" or not re.search(r"(?m)^skip ", out))
 
-    def named_by(self, d):
-        """Returns (program, group) pairs. An empty group means the whole program."""
-        groups = {(p, self.tests_of(p).get(name, ("",))[0]) for p, name in cases_of(d)}
-        return sorted(groups or {("schedules", "")})
-
-
-def failing_cases(groups, d):
-    """{program: [names of failing tests]}"""
-    found = {}
-    if d is None:
-        for program in sorted({p for o in DEFECTS for p, _ in cases_of(o)}):
-            found[program] = [name for name, (_, passes) in groups.tests_of(program).items() if not passes]
-        return {program: names for program, names in found.items() if names}
-    for program, group in groups.named_by(d):
-        only = {"CK_RUN_CASE": group} if group else {}
-        code, tests = run_tests(groups.build, program, HOLDFAST_DEFECT=d.id, **only)
-        names = [name for name, (_, passes) in tests.items() if not passes]
-        if code != 0:
-            found.setdefault(program, []).extend(names or ["hangs" if code is None else "dies"])
-    return found
-
-
-def check_named_cases(build, picked, jobs, runs):
-    """Returns whether the tests that each defect names pass without it and fail with it."""
-    @functools.cache
-    def result(program, test, defect):
-        return run_tests(build, program, HOLDFAST_DEFECT=defect, HF_TEST_NAME=test)[0]
-
-    def one(d):
-        is_tested = cases_of(d) or d.jepsen and harness(build, d, runs)["seconds"]
-        problems = [] if is_tested else ["it names no test, and the harness does not detect it"]
+    def problems(self, d):
+        found = []
         for program, test in cases_of(d):
-            if result(program, test, "") != 0:
-                problems.append(f"{test} of {program} fails without it")
-            elif result(program, test, d.id) == 0:
-                problems.append(f"{test} of {program} does not detect it")
-        print(f"FAIL {d.id}: {'; '.join(problems)}" if problems else f"ok   {d.id}", flush=True)
-        return not problems
-
-    with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-        results = list(pool.map(one, [d for _, d in picked if d]))
-    print(f"{sum(results)} passed, {len(results) - sum(results)} failed")
-    return bool(results) and all(results)
+            if not self.without_defect(program, test):
+                found.append(f"{test} of {program} fails or is skipped without it")
+            elif self.passes(program, test, d.id):
+                found.append(f"{test} of {program} does not detect it")
+        return {"problems": found}
 
 
 def failing_seeds(build, d, seeds, enough):
@@ -181,16 +146,19 @@ class Results:
     def read(self):
         return json.loads(self.path.read_text()) if self.path.exists() else {}
 
+    @functools.cache
     def stamp(self, name, part):
         """Returns a hash of everything on which this cell depends."""
         edits = sorted((e.file, e.old, e.new) for d in DEFECTS for e in d.edits if name in weave.names_in(e.new))
-        return hashlib.sha256(repr((self.trees[part], edits)).encode()).hexdigest()[:16]
+        tests = [(d.case, d.jepsen) for d in DEFECTS if d.id == name]
+        return hashlib.sha256(repr((self.trees[part], edits, tests)).encode()).hexdigest()[:16]
 
     def has(self, name, part):
         return self.rows.get(name, {}).get(part, {}).get("stamp") == self.stamp(name, part)
 
     def get(self, name, part):
-        return self.rows.get(name, {}).get(part, {}).get("value")
+        """An outdated result is not known."""
+        return self.rows[name][part]["value"] if self.has(name, part) else None
 
     def put(self, name, part, value):
         with self.lock, open(self.path.with_suffix(".lock"), "w") as other:
@@ -217,31 +185,22 @@ def cases_of(d):
 def judge(results, name, d):
     """Returns the problem with a row, or None."""
     cases, sim, jepsen = (results.get(name, part) for part in ("cases", "sim", "jepsen"))
+    if cases and cases["problems"]:
+        return "; ".join(cases["problems"])
     noticed = bool(cases) or bool(sim and sim["failed"]) or bool(jepsen and jepsen["seconds"])
-    if d is None:
-        return "a test fails without any defect" if noticed else None
-    if cases is None and sim is None and not noticed:
-        return "not run yet"
     if jepsen and jepsen.get("error"):
         return "the harness could not be run: " + jepsen["error"]
-    if not noticed:
-        return "no test detects it"
-    for program, test in cases_of(d):
-        if cases is not None and test not in cases.get(program, []):
-            return f"{test} of {program} does not detect it"
-    return None
+    if d is None:
+        return "a test fails without any defect" if noticed else None
+    return None if noticed else "no test detects it, or none has run"
 
 
 def cell_of_cases(cases, d):
+    if not d or not cases_of(d):
+        return ""
     if cases is None:
         return "?"
-    named = {t for p, t in cases_of(d)} if d else set()
-    parts = []
-    for program, names in sorted(cases.items(), key=lambda p: (p[0] != "schedules", p[0])):
-        names = sorted(names, key=lambda n: (n not in named, names.index(n)))
-        more = f" and {len(names) - 2} more" if len(names) > 2 else ""
-        parts.append(f"{program}: " + ", ".join(n.removeprefix("test_") for n in names[:2]) + more)
-    return "; ".join(parts)
+    return "; ".join(cases["problems"] or [f"{p}: {test.removeprefix('test_')}" for p, test in cases_of(d)])
 
 
 def line_of(results, name, d):
@@ -303,7 +262,7 @@ def main():
     ap.add_argument("--named", action="store_true", help="run only the tests that each defect names; write no table")
     ap.add_argument("--commit", metavar="C", help="weave this commit instead of the working copy")
     ap.add_argument("--dir", type=pathlib.Path, default=weave.ROOT / "build-defects")
-    ap.add_argument("--target", action="append", default=[], help="target to build (default: all)")
+    ap.add_argument("--build-only", action="store_true", help="build what the selected rows need, and run nothing")
     ap.add_argument("--write", action="store_true", help="write the table from the saved results")
     ap.add_argument("--keep-page", action="store_true", help="do not write tests/defects/results.md")
     args = ap.parse_args()
@@ -312,52 +271,64 @@ def main():
         woven = weave.weave(files)
     except weave.Misfit as wrong:
         sys.exit(str(wrong))
-    tree, build = args.dir / "tree", args.dir / "build"
+    tree, build = args.dir.resolve() / "tree", args.dir.resolve() / "build"
     args.dir.mkdir(parents=True, exist_ok=True)
     results = Results(args.dir / "results.json", files)
     rows = [(NOTHING, None)] + [(d.id, d) for d in DEFECTS]
     picked = [(n, d) for n, d in rows
               if not args.only or any(w in n or (d and w in d.rules) for w in args.only)]
     if not args.write:
+        todo = [(n, d, parts_for(args, d)) for n, d in picked]
         weave.write(tree, woven)
-        weave.build(tree, build, args.target)
-        if args.named:
-            sys.exit(not check_named_cases(build, picked, args.jobs, args.runs))
-        work(args, build, results, picked)
-    if not args.keep_page:
+        weave.build(tree, build, lambda: targets_for(build, todo))
+        if args.build_only:
+            return
+        work(args, build, results, todo)
+    if not args.keep_page and not args.named:
         write_page(results)
-    wrong = [(n, why) for n, d in picked for why in [judge(results, n, d)] if why]
-    for name, why in wrong:
-        print(f"{name}: {why}")
-    sys.exit(1 if wrong else 0)
+    judged = [(n, judge(results, n, d)) for n, d in picked if d or not args.named]
+    wrong = [f"FAIL {name}: {why}" for name, why in judged if why]
+    print(*wrong, f"{len(judged) - len(wrong)} passed, {len(wrong)} failed", sep="\n")
+    sys.exit(1 if wrong or not judged else 0)
 
 
-def work(args, build, results, picked):
-    parts = ["jepsen"] if args.jepsen else [args.part] if args.part else ["cases", "sim"]
-    todo = [(n, d) for n, d in picked if (not args.jepsen or d is None or d.jepsen) and
-            (args.only or not all(results.has(n, p) for p in parts))]
-    began, lock, done, groups = time.monotonic(), threading.Lock(), [0], Groups(build)
+def parts_for(args, d):
+    cases = ["cases"] if d and cases_of(d) else []
+    if args.jepsen:
+        return ["jepsen"] if d is None or d.jepsen else []
+    if args.named:
+        return cases or (["jepsen"] if d and d.jepsen else [])
+    return [part for part in (*cases, "sim") if args.part in (None, part)]
 
-    def one(row):
-        name, d = row
+
+def targets_for(build, todo):
+    """Linking all tests would take longer than a few rows."""
+    files = [os.path.relpath(target["filename"][0], build)
+             for target in json.loads((build / "meson-info/intro-targets.json").read_text())]
+    programs = {program for _, d, parts in todo if "cases" in parts for program, _ in cases_of(d)}
+    programs |= {{"sim": "sim", "jepsen": "holdfast-jepsen"}.get(part) for _, _, parts in todo for part in parts}
+    has_nodes = any(program and ("/" in program or program == "holdfast-jepsen") for program in programs)
+    return [file for file in files if os.path.basename(file) in programs] + (tasks.SERVERS + tasks.SHIMS) * has_nodes
+
+
+def work(args, build, results, rows):
+    def is_due(name, d, part):
+        return args.only or not results.has(name, part) or part != "sim" and judge(results, name, d)
+
+    todo = [(n, d, due) for n, d, parts in rows if (due := [part for part in parts if is_due(n, d, part)])]
+    began, lock, done, cases = time.monotonic(), threading.Lock(), [0], Cases(build)
+    instruments = {"cases": cases.problems, "sim": lambda d: failing_seeds(build, d, args.seeds, args.enough),
+                   "jepsen": lambda d: harness(build, d, args.runs)}
+
+    def one(name, d, parts):
         for part in parts:
-            if results.has(name, part) and not args.only:
-                continue
-            if part == "cases":
-                value = failing_cases(groups, d)
-            elif part == "sim":
-                value = failing_seeds(build, d, args.seeds, args.enough)
-            else:
-                value = harness(build, d, args.runs)
-            results.put(name, part, value)
+            results.put(name, part, instruments[part](d))
         with lock:
             done[0] += 1
-            spent = time.monotonic() - began
-            print(f"[{done[0]}/{len(todo)}, {spent:.0f} s, {spent / done[0] * (len(todo) - done[0]):.0f} s left] " +
-                  line_of(results, name, d), flush=True)
+            print(f"[{done[0]}/{len(todo)}] {time.monotonic() - began:.0f} s {line_of(results, name, d)}", flush=True)
 
     with concurrent.futures.ThreadPoolExecutor(1 if args.jepsen else args.jobs) as pool:
-        for future in [pool.submit(one, row) for row in todo]:
+        for future in [pool.submit(one, *row) for row in todo]:
             future.result()
 
 

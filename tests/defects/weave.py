@@ -3,7 +3,7 @@
 
     tests/defects/weave.py TREE              the working copy's files (those git knows), woven, in the folder TREE
     tests/defects/weave.py TREE --commit C   those of a commit
-    tests/defects/weave.py TREE --build DIR  also configures DIR (release build) and builds it
+    tests/defects/weave.py TREE --build DIR  also configures DIR (with crash points) and builds it
     tests/defects/weave.py --check           only checks that all edits fit and compile, and that none is missing
 
 A build of that tree (meson option seeded_defects, which no other tree accepts) is one set of programs. The environment
@@ -28,7 +28,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 sys.path.insert(0, str(HERE))
 from catalogue import DEFECTS, RULES_WITH_DEFECTS  # noqa: E402
-from defects import Defect, Edit, as_c, macro, names_in  # noqa: E402
+from defects import Defect, Edit, as_c, names_in, number  # noqa: E402
 
 HEADER = """/* defect.h: switches of seeded defects (made by tests/defects/weave.py; never part of a release). */
 #ifndef HF_BASE_DEFECT_H
@@ -36,18 +36,12 @@ HEADER = """/* defect.h: switches of seeded defects (made by tests/defects/weave
 
 #include <stdbool.h>
 
-enum hf_defect_id {{
-    HF_DEFECT_NONE,
-{ids}
-    HF_DEFECTS
-}};
+extern unsigned hf_defect_on; /* the number of HOLDFAST_DEFECT, from before main on; 0 = none */
 
-extern enum hf_defect_id hf_defect_on; /* by HOLDFAST_DEFECT, from before main on */
-
-static inline bool hf_defect(enum hf_defect_id id)
-{{
-    return __builtin_expect(hf_defect_on == id, 0);
-}}
+static inline bool hf_defect(unsigned number)
+{
+    return __builtin_expect(hf_defect_on == number, 0);
+}
 
 /* For what differs from node to node: true for every other object, in the order in which they are first asked about. */
 bool hf_defect_is_odd(const void *object);
@@ -63,7 +57,7 @@ SOURCE = """/* defect.c: reads HOLDFAST_DEFECT (made by tests/defects/weave.py; 
 #include <string.h>
 #include <unistd.h>
 
-enum hf_defect_id hf_defect_on;
+unsigned hf_defect_on;
 
 bool hf_defect_is_odd(const void *object)
 {{
@@ -78,7 +72,10 @@ bool hf_defect_is_odd(const void *object)
     return (i + (unsigned)getpid()) % 2 == 1; /* nodes may be processes */
 }}
 
-static const char *const ids[HF_DEFECTS] = {{"none", {names}}};
+static const struct {{
+    const char *name;
+    unsigned number;
+}} defects[] = {{{{"none", 0}}, {rows}}};
 
 __attribute__((constructor)) static void read_defect(void)
 {{
@@ -86,9 +83,9 @@ __attribute__((constructor)) static void read_defect(void)
 
     if (!name || !*name)
         return;
-    for (unsigned i = 0; i < HF_DEFECTS; i++)
-        if (strcmp(name, ids[i]) == 0) {{
-            hf_defect_on = (enum hf_defect_id)i;
+    for (unsigned i = 0; i < sizeof defects / sizeof defects[0]; i++)
+        if (strcmp(name, defects[i].name) == 0) {{
+            hf_defect_on = defects[i].number;
             return;
         }}
     fprintf(stderr, "HOLDFAST_DEFECT=%s: no such seeded defect\\n", name);
@@ -172,8 +169,9 @@ def weave(files, defects=DEFECTS):
             woven[path] = woven[path].replace(b"install: true", b"install: false")
     if wrong:
         raise Misfit("\n".join(wrong))
-    woven["src/common/base/defect.h"] = HEADER.format(ids="\n".join(f"    {macro(d.id)}," for d in defects)).encode()
-    woven["src/common/base/defect.c"] = SOURCE.format(names=", ".join(f'"{d.id}"' for d in defects)).encode()
+    woven["src/common/base/defect.h"] = HEADER.encode()
+    rows = ", ".join(f'{{"{d.id}", {number(d.id)}u}}' for d in defects)
+    woven["src/common/base/defect.c"] = SOURCE.format(rows=rows).encode()
     return woven
 
 
@@ -185,6 +183,8 @@ def faults_of_catalogue():
             yield f"{i}: is there {ids.count(i)} times"
         if not re.fullmatch(r"[a-z0-9]+(-[a-z0-9]+)*", i):
             yield f"{i}: an id is small letters, digits and single dashes"
+    if len({number(i) for i in ids}) != len(set(ids)):
+        yield "two ids have the same number; rename the newer one"
     served = {n for d in DEFECTS for e in d.edits for n in names_in(e.new)}
     for i in sorted(served ^ set(ids)):
         yield f"{i}: " + ("no edit switches it" if i in ids else "an edit asks for it, but the catalogue has none")
@@ -265,13 +265,15 @@ def write(tree, woven):
 
 
 def build(tree, folder, targets):
+    """targets() is called once the folder is configured."""
+    env = {**os.environ, "CCACHE_NOHASHDIR": "1", "CCACHE_DEPEND": "1"}
+    ninja = ["nice", "ninja", "-C", folder, "-j2", "--quiet"]
     if not (folder / "build.ninja").exists():
-        env = dict(os.environ)
-        if shutil.which("ccache"):
-            env.setdefault("CC", "ccache gcc")
-        subprocess.run(["meson", "setup", str(folder), str(tree), "--buildtype=release", "-Db_ndebug=false",
-                        "-Dwerror=false", "-Dseeded_defects=true"], check=True, env=env, stdout=subprocess.DEVNULL)
-    subprocess.run(["nice", "ninja", "-C", str(folder), "-j2", *targets], check=True)
+        linker = ["-Dc_link_args=-fuse-ld=gold"] if shutil.which("ld.gold") else []
+        subprocess.run(["meson", "setup", folder, tree, "-Doptimization=1", "-Ddebug=false", "-Dcrash_points=true",
+                        "-Dseeded_defects=true", *linker], check=True, env=env, stdout=subprocess.DEVNULL)
+    subprocess.run([*ninja, "build.ninja"], check=True, env=env, stdout=subprocess.DEVNULL)
+    subprocess.run([*ninja, *targets()], check=True, env=env)
 
 
 def main():
@@ -298,7 +300,7 @@ def main():
         ap.error("where to?")
     write(args.tree, woven)
     if args.build:
-        build(args.tree, args.build, args.target)
+        build(args.tree, args.build, lambda: args.target)
 
 
 if __name__ == "__main__":
