@@ -17,7 +17,7 @@ from tenants import create, login, name_with_slot, password_of  # noqa: E402
 
 
 @contextlib.contextmanager
-def running(command, nodes, tenant=None):
+def working(command, nodes, tenant=None):
     """Starts the program without any keys, and waits for its success at the end. Yields its process group."""
     (login(nodes[0], tenant) if tenant else nodes[0]).call("FLUSHALL")
     env = {**CLEAN, "LOGIN": f"{tenant}:{password_of(tenant)}@"} if tenant else CLEAN
@@ -36,18 +36,18 @@ def running(command, nodes, tenant=None):
 def through_a_split(*command):
     with Sharded(1, voters=1, room=1) as c:
         parent, child = c.nodes[0], c.add_idle("a")
-        with running(command, [parent] * 3):
+        with working(command, [parent] * 3):
             c.call("HF.SHARD", "UNTAGGED", "TOGETHER")
             c.assign([child], 0)
         rows = [as_map(row) for row in parent.call("HF.SHARD", "CHECK")]
         assert rows and not any(row["fails-together"] for row in rows), rows
-        with running(command, [parent] * 3) as group:
+        with working(command, [parent] * 3) as group:
             wait_for("the first key", lambda: parent.call("DBSIZE"), every=0.005)
             os.killpg(group, signal.SIGSTOP)  # so that it does not end before the split begins
             c.retry("HF.SHARD", "SPLIT", 0, "8192-16383", child.name)
             os.killpg(group, signal.SIGCONT)
         c.settle_shards(2)
-        with running(command, [child, parent, child]):
+        with working(command, [child, parent, child]):
             pass
         for node in c.nodes:  # a framework may hide an error
             assert "errorstat_CROSSSLOT" not in node.info("errorstats")
@@ -62,13 +62,13 @@ def in_two_tenants(*command, started=("DBSIZE",)):
             create(parent, name)
         c.assign([child], 0)
         conn = login(parent, moves)
-        with running(command, [parent] * 3, stays), running(command, [parent] * 3, moves) as group:
+        with working(command, [parent] * 3, stays), working(command, [parent] * 3, moves) as group:
             wait_for("a worker", lambda: conn.call(*started), every=0.005)
             os.killpg(group, signal.SIGSTOP)
             c.retry("HF.SHARD", "SPLIT", 0, "8192-16383", child.name)
             os.killpg(group, signal.SIGCONT)
         c.settle_shards(2)
-        with running(command, [child, parent, child], stays), running(command, [parent, child, parent], moves):
+        with working(command, [child, parent, child], stays), working(command, [parent, child, parent], moves):
             pass
         assert parent.call("DBSIZE") == 0
         for node in c.nodes:

@@ -182,7 +182,7 @@ def members_of(c, shard):
 
 
 @contextlib.contextmanager
-def running(c, pairs):
+def flowing(c, pairs):
     """Records flow at the start of the block. After it, all of them must have arrived."""
     try:
         for pair in pairs:
@@ -229,7 +229,7 @@ def flow_during(pairs, action):
 
 def through_failovers(c, n_failovers, pairs, stalls=False):
     """With several shards, the first failover is in shard 0, and the next in shard 1."""
-    with running(c, pairs):
+    with flowing(c, pairs):
         if stalls:
             members = members_of(c, 0)
             stalled = c.leader(members)
@@ -321,7 +321,7 @@ def test_clients_follow_a_split_and_a_move():
             old.call("HF.MEMBER", "REMOVE", old.name)
             wait_for("the node to be idle", lambda: old.name in [row["name"] for row in c.listing()["idle"]], every=0.1)
             c.call("HF.SHARD", "STAGE", 1)
-        with running(c, pairs):
+        with flowing(c, pairs):
             flow_during(pairs, lambda: c.split(nodes=[old]))
             for pair in pairs:
                 pair.check_order()
@@ -341,7 +341,7 @@ def test_clients_follow_a_rebalance_that_empties_a_machine():
             assert code == 0, (out, errors)
         c.add_machine()
         c.wait_idle(9)
-        with running(c, pairs):
+        with flowing(c, pairs):
             flow_during(pairs, lambda: rebalance("--shards", 3))
             flow_during(pairs, lambda: rebalance("--without", "a"))
         for pair in pairs:

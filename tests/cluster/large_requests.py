@@ -9,6 +9,7 @@ import json
 import random
 
 from harness import ReplyError
+from replies import pipeline
 
 KEY, KEYS, N_KEYS, TARGET, TOPIC, LEASE = "<key>", "<keys>", "<numkeys>", "<target>", "<topic>", "<lease>"
 ELEMENT_BYTES = 1000
@@ -53,11 +54,6 @@ VALUES = {
     **dict.fromkeys(("longitude", "latitude"), [0]),
     **dict.fromkeys(("destination", "destkey", "dst", "newkey"), [TARGET]),
 }
-
-
-def pipeline(conn, commands):
-    conn.raw(b"".join(conn.encode(*words) for words in commands))
-    return [conn.read() for _ in commands]
 
 
 def filling(kind, key, n):
@@ -128,7 +124,7 @@ def sample(kind):
 def effect(conn, template):
     """Roughly the bytes that it returns, adds and removes on a sample; None if it fails."""
     lease = conn.call("HF.LEASE", "GRANT", 60000) if LEASE in template.words else None
-    *_, before, reply, after, target = pipeline(conn, [
+    *_, before, reply, after, target = pipeline(conn, *[
         *sample(template.kind), ("MEMORY", "USAGE", "k"), template.command(["k"], lease), ("MEMORY", "USAGE", "k"),
         ("MEMORY", "USAGE", "target")])
     if isinstance(reply, ReplyError):

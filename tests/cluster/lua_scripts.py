@@ -87,7 +87,7 @@ def store_golden_results(node, tag):
     return keys
 
 
-def answer(conn, words):
+def reply_or_error(conn, words):
     try:
         return conn.call(*words)
     except ReplyError as e:

@@ -4,19 +4,38 @@ import contextlib
 from harness import Conn, ReplyError
 
 
-def error_of(conn, *words):
-    """The text of the error that the command must return."""
+def error_raised_by(function, *args):
+    """The text of the ReplyError that the function must raise."""
     try:
-        reply = conn.call(*words)
+        reply = function(*args)
     except ReplyError as e:
         return str(e)
-    raise AssertionError(f"{words!r:.200} returned {reply!r:.200}")
+    raise AssertionError(f"{args!r:.200} returned {reply!r:.200}")
+
+
+def error_of(conn, *words):
+    """The text of the error that the command must return."""
+    return error_raised_by(conn.call, *words)
+
+
+def error_if_any(function, *args):
+    """The text of the ReplyError that the function raises, or "" if it succeeds."""
+    try:
+        function(*args)
+    except ReplyError as e:
+        return str(e)
+    return ""
 
 
 def pipeline(conn, *commands):
     """Sends the commands in one write. Returns the replies, errors included."""
     conn.raw(b"".join(Conn.encode(*words) for words in commands))
     return [conn.read() for _ in commands]
+
+
+def outcomes(conn, *commands):
+    """As pipeline, with the text of each error."""
+    return [str(reply) if isinstance(reply, ReplyError) else reply for reply in pipeline(conn, *commands)]
 
 
 def checked_pipeline(conn, commands):
@@ -52,6 +71,11 @@ def as_map(flat):
     return {k.decode(): v.decode() if isinstance(v, bytes) else v for k, v in zip(flat[::2], flat[1::2])}
 
 
+def as_raw_map(flat):
+    """As as_map, without decoding the values."""
+    return {k.decode(): v for k, v in zip(flat[::2], flat[1::2])}
+
+
 def done(node, *words):
     answer = node.call(*words)
     assert isinstance(answer, str) and answer.startswith("OK"), answer
@@ -62,14 +86,22 @@ def rows(conn, statement, *args):
     return conn.call("SQL.QUERY", statement, *args)[3]
 
 
+def execute_in(conn, database, statement):
+    return conn.call("SQL.EXEC", "DATABASE", database, statement)[3]
+
+
 def subscribe(node, *words):
     client = node.conn()
     client.call(*words)
     return client
 
 
-def login(admin, node, name, *rules):
-    admin.call("ACL", "SETUSER", name, "on", ">password", *rules)
+def connect_as(node, *credentials):
     conn = node.conn()
-    conn.call("AUTH", name, "password")
+    assert conn.call("AUTH", *credentials) == "OK"
     return conn
+
+
+def new_user(admin, node, name, *rules):
+    admin.call("ACL", "SETUSER", name, "on", ">password", *rules)
+    return connect_as(node, name, "password")

@@ -58,12 +58,12 @@ class Tenant:
         assert errors_of(response) == [NO_ERROR]
 
     def check(self, node):
-        def rows(statement):
+        def query(statement):
             return node.call("SQL.QUERY", "DATABASE", self.name, statement)[3]
 
         assert node.call("MGET", *self.values) == list(self.values.values())
-        assert rows("SELECT * FROM steps ORDER BY n") == [[n, b"step %d" % n] for n in range(self.steps)]
-        assert rows("PRAGMA integrity_check") == [[b"ok"]]
+        assert query("SELECT * FROM steps ORDER BY n") == [[n, b"step %d" % n] for n in range(self.steps)]
+        assert query("PRAGMA integrity_check") == [[b"ok"]]
         (_, _, records), = node.call("HF.FETCH", self.name, 0, 0)
         assert [(offset, value) for offset, _, _, value, *_ in records] == [(n, b"%d" % n) for n in range(self.steps)]
         assert node.call("HF.GROUP", "OFFSET", self.group, self.name, 0) == self.steps

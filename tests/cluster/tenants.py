@@ -1,7 +1,7 @@
 """Creates tenants, and connects as their users."""
 import itertools
 
-from harness import ReplyError, wait_for
+from harness import wait_for
 from shards import parse_slots, slot_of
 
 
@@ -57,12 +57,3 @@ def name_with_slot(slots, prefix="t"):
 def name_in(cluster, shard, prefix="t"):
     """Returns a name for a tenant in this shard."""
     return name_with_slot(set(parse_slots(cluster.listing()["shards"][shard]["slots"])), prefix)
-
-
-def error_of(target, *args):
-    """Returns the text of the error with which a node or connection must reply."""
-    try:
-        reply = target.call(*args)
-    except ReplyError as e:
-        return str(e)
-    raise AssertionError(f"{args} returned {reply!r}")

@@ -12,6 +12,7 @@ import tempfile
 import threading
 
 from harness import Cluster, Conn, Load, Node, ReplyError, run_tests, wait_for
+from replies import error_if_any
 
 
 def refused(node, *words):
@@ -469,14 +470,7 @@ def test_low_disk_of_a_follower_holds_writes_back():
             fs = os.statvfs(mount)
             with open(ballast, "wb") as f:   # leaves 60 MB, below the threshold
                 f.write(bytes(fs.f_bavail * fs.f_frsize - (60 << 20)))
-
-            def refusal():
-                try:
-                    conn.call("SET", "k", "v")
-                except ReplyError as e:
-                    return str(e)
-                return ""
-            text = wait_for("writes to be refused", refusal)
+            text = wait_for("writes to be refused", lambda: error_if_any(conn.call, "SET", "k", "v"))
             assert text.startswith("NOSPACE") and f"node {follower.number}" in text, text
             assert conn.call("GET", "k") == b"v" and conn.call("DEL", "k") == 1
             os.unlink(ballast)

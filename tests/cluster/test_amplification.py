@@ -15,7 +15,8 @@ import threading
 
 import large_requests
 from harness import PATIENCE, Cluster, ReplyError, run_tests
-from large_requests import ELEMENT_BYTES, KEYS, TARGET, pipeline
+from large_requests import ELEMENT_BYTES, KEYS, TARGET
+from replies import pipeline
 
 SEED = int(os.environ.get("SEED", "1"))
 MB = 1 << 20
@@ -87,7 +88,7 @@ class Data:
             commands = [words for key in self.keys
                         for words in large_requests.filling(kind, key, DATA_BYTES // ELEMENT_BYTES // n_keys)]
             for first in range(0, len(commands), 16):
-                replies = pipeline(conn, commands[first:first + 16])
+                replies = pipeline(conn, *commands[first:first + 16])
                 assert not any(isinstance(reply, ReplyError) for reply in replies), replies
             for name, value in SETTINGS.items():
                 conn.call("CONFIG", "SET", name, value)
@@ -103,7 +104,7 @@ class Data:
         """A summary that does not depend on versions or on the time."""
         ends = [key + suffix for key in (self.keys[0], self.keys[-1]) for suffix in ("", ":target")]
         with connect(self.node) as conn:
-            return pipeline(conn, [
+            return pipeline(conn, *[
                 ("DBSIZE",), ("SQL.QUERY", "SELECT max(rowid) FROM requests"),
                 ("SQL.QUERY", "SELECT rowid, n FROM t WHERE rowid IN (1, (SELECT max(rowid) FROM t))"),
                 *((*words, key) for key in ends for words in (("MEMORY", "USAGE"), ("PEXPIRETIME",)))])
@@ -179,14 +180,14 @@ def test_every_command_can_be_stopped_midway():
                 form = rng.choice([form for form in FORMS if form != "pipelined"])
                 budget = int(2 ** rng.uniform(9, 17))
                 conn.call("CONFIG", "SET", "apply-memory", 0)
-                lease, *_ = pipeline(conn, [("HF.LEASE", "GRANT", 86400000), *large_requests.sample(template.kind)])
-                before = str(pipeline(conn, contents))
+                lease, *_ = pipeline(conn, ("HF.LEASE", "GRANT", 86400000), *large_requests.sample(template.kind))
+                before = str(pipeline(conn, *contents))
                 conn.call("CONFIG", "SET", "apply-memory", budget)
                 commands = [template.command(["k"], lease), ("SETRANGE", "padding", rng.randrange(budget), "x")]
-                reply = pipeline(conn, FORMS[form](commands if form == "alone" else rng.sample(commands, 2)))[-1]
+                reply = pipeline(conn, *FORMS[form](commands if form == "alone" else rng.sample(commands, 2)))[-1]
                 outcomes[form, is_refusal(reply)] += 1
                 if is_refusal(reply):
-                    assert str(pipeline(conn, contents)) == before, f"{template}, {form}, with {budget} bytes"
+                    assert str(pipeline(conn, *contents)) == before, f"{template}, {form}, with {budget} bytes"
                 if outcomes.total() % 50 == 0:
                     c.same_digest()
         c.same_digest()
@@ -229,7 +230,7 @@ def test_some_commands_of_one_entry_return_large_values():
             with connect(node) as conn:
                 for key, value in enumerate(values):
                     conn.call("SET", key, value)
-                assert pipeline(conn, [("GETDEL", key) for key in range(len(values))]) == values
+                assert pipeline(conn, *[("GETDEL", key) for key in range(len(values))]) == values
 
 
 def test_every_command_on_large_data():

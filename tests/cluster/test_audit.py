@@ -8,7 +8,8 @@ import ssl
 import tempfile
 
 from clusters import Audited
-from harness import Cluster, Conn, ReplyError, at, free_ports, run_tests, tool, wait_for
+from harness import Cluster, Conn, at, free_ports, run_tests, tool, wait_for
+from replies import error_of
 
 SECRET = "s3cret"  # stands in every value, password and script of these tests
 
@@ -17,14 +18,6 @@ def end_of_log(conn):
     """Last index and term, by a connection to the leader that stays logged in."""
     figures = dict(line.split(":", 1) for line in conn.call("INFO", "raft").decode().splitlines() if ":" in line)
     return int(figures["raft_last_index"]), int(figures["raft_term"])
-
-
-def refused(conn, *words):
-    try:
-        conn.call(*words)
-    except ReplyError as e:
-        return str(e)
-    raise AssertionError(f"{words[0]} was not refused")
 
 
 class Watch:
@@ -80,9 +73,9 @@ def test_each_event_is_a_line():
                command="config|set", objects=["timeout", "maxclients"])
         change("CONFIG", "SET", "min-free-disk", "1mb", event="settings", objects=["min-free-disk"])
         change("CONFIG", "SET", "min-free-disk", "2mb", conn=near, node=leader, event="settings")
-        refused(admin, "CONFIG", "SET", "no-such-setting", SECRET)
+        error_of(admin, "CONFIG", "SET", "no-such-setting", SECRET)
         watch.expect(other, "settings", "failed", error="ERR", objects=None)
-        refused(admin, "CONFIG", "SET", "timeout", "1", SECRET, "2")  # a word is missing before it
+        error_of(admin, "CONFIG", "SET", "timeout", "1", SECRET, "2")  # a word is missing before it
         watch.expect(other, "settings", "failed", error="ERR", objects=["timeout"])
         sha = change("SCRIPT", "LOAD", f"return '{SECRET}'", event="scripts", command="script|load")
         assert c.lines(other)[-1]["objects"] == [sha.decode()]
@@ -98,12 +91,12 @@ def test_each_event_is_a_line():
         alice.call("AUTH", "alice", SECRET)
         watch.expect(other, "login", user="alice", command="auth")
         alice.call("GET", "orders:1")
-        assert refused(alice, "GET", "wages").startswith("NOPERM")
+        assert error_of(alice, "GET", "wages").startswith("NOPERM")
         watch.expect(other, "denied", "refused", user="alice", command="get", reason="key", objects=["wages"])
-        assert refused(alice, "CONFIG", "SET", "timeout", SECRET).startswith("NOPERM")
+        assert error_of(alice, "CONFIG", "SET", "timeout", SECRET).startswith("NOPERM")
         watch.expect(other, "denied", "refused", user="alice", command="config|set", reason="command",
                      objects=["config|set"])
-        assert refused(alice, "AUTH", "alice", SECRET + "x").startswith("WRONGPASS")
+        assert error_of(alice, "AUTH", "alice", SECRET + "x").startswith("WRONGPASS")
         watch.expect(other, "login", "failed", user="alice", error="WRONGPASS")
         change("ACL", "DELUSER", "bob", "alice", conn=near, node=leader, event="users", objects=["bob", "alice"])
         change("FLUSHDB", event="flush", command="flushdb")
@@ -134,9 +127,9 @@ def test_each_event_is_a_line():
 
         change("CONFIG", "SET", "cluster-requirepass", SECRET, event="settings", objects=["cluster-requirepass"])
         guest = leader.conn()
-        assert refused(guest, "AUTH", SECRET + "x").startswith("WRONGPASS")
+        assert error_of(guest, "AUTH", SECRET + "x").startswith("WRONGPASS")
         watch.expect(leader, "login", "failed", error="WRONGPASS", user="default", command="auth")
-        assert refused(guest, "AUTH", SECRET, "default").startswith("WRONGPASS")  # in the wrong order
+        assert error_of(guest, "AUTH", SECRET, "default").startswith("WRONGPASS")  # in the wrong order
         watch.expect(leader, "login", "failed", error="WRONGPASS", reason="unknown user")
         guest.call("AUTH", SECRET)
         watch.expect(leader, "login", user="default", command="auth")
@@ -194,14 +187,14 @@ def test_logins_by_certificate():
             alice = SecureConn(port, folder, "alice")
             watch.expect(c.nodes[0], "login", user="alice", certificate="alice")
             assert alice.call("ACL", "WHOAMI") == b"alice"
-            assert refused(alice, "GET", "wages").startswith("NOPERM")
+            assert error_of(alice, "GET", "wages").startswith("NOPERM")
             watch.expect(c.nodes[0], "denied", "refused", user="alice", certificate="alice", objects=["wages"])
             # No user has this name: the certificate is good for TLS only.
             bob = SecureConn(port, folder, "bob")
-            assert refused(bob, "GET", "wages").startswith("NOAUTH")
+            assert error_of(bob, "GET", "wages").startswith("NOAUTH")
             admin.call("ACL", "SETUSER", "alice", "off")
             watch.expect(c.nodes[0], "users", is_logged=None, objects=["alice"])
-            assert refused(SecureConn(port, folder, "alice"), "GET", "orders:1").startswith("NOAUTH")
+            assert error_of(SecureConn(port, folder, "alice"), "GET", "orders:1").startswith("NOAUTH")
             watch.nothing_else()
 
 
@@ -224,7 +217,7 @@ def test_a_certificate_of_a_new_user_is_good_at_every_node():
                 conn = SecureConn(c.nodes[i % 3].tls_port, folder, name)
                 admin.call("ACL", "SETUSER", name, "on", "~*", "+get", "+acl|whoami")
                 assert conn.call("ACL", "WHOAMI") == name.encode()
-                assert refused(conn, "SET", "k", "v").startswith("NOPERM")
+                assert error_of(conn, "SET", "k", "v").startswith("NOPERM")
             # A certificate that names nobody: asked once, and then `default`.
             admin.call("ACL", "DELUSER", names[0])
             conn = SecureConn(c.followers()[0].tls_port, folder, names[0])

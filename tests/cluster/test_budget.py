@@ -4,7 +4,8 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_budget.py [part of a test's na
 import contextlib
 
 import kafka_wire
-from harness import HAS_LEAK_SANITIZER, PATIENCE, Cluster, Conn, ReplyError, Skip, only_in_full, run_tests, wait_for
+from harness import HAS_LEAK_SANITIZER, PATIENCE, Cluster, ReplyError, Skip, only_in_full, run_tests, wait_for
+from replies import pipeline
 from shards import Sharded
 
 MIB = 1 << 20
@@ -28,11 +29,6 @@ def capped(n, mib, *extra):
         yield c, c.leader().conn(10 * PATIENCE)
 
 
-def pipeline(conn, commands):
-    conn.raw(b"".join(Conn.encode(*command) for command in commands))
-    return [conn.read() for _ in commands]
-
-
 @contextlib.contextmanager
 def unchanged(leader):
     """The digest includes the offset of the wall clocks, which a leader adjusts if a busy machine delays messages."""
@@ -44,7 +40,7 @@ def unchanged(leader):
 
 
 def multi(conn, commands):
-    return pipeline(conn, [("MULTI",), *commands, ("EXEC",)])[-1]
+    return pipeline(conn, ("MULTI",), *commands, ("EXEC",))[-1]
 
 
 def setbits(n, prefix="seen:"):
@@ -86,7 +82,7 @@ def test_a_refused_request_has_no_effect_on_any_node_or_in_a_replay():
                   "INSERT INTO hf_commands(words) VALUES (json_array('SETBIT', new.name, 500000, 1)); END")
         conn.call("SET", "long", b"x" * MIB)
         conn.call("SADD", "set", *(f"{i:0900}" for i in range(1000)))
-        pipeline(conn, setbits(20, "old:"))
+        pipeline(conn, *setbits(20, "old:"))
         session, dump = conn.call("HF.SESSION", "OPEN", 600000), conn.call("DUMP", "long")
         conn.call("CONFIG", "SET", "apply-memory", "256kb")
         library = "#!lua name=lib\nredis.register_function('f', function() return 1 end)"
@@ -99,7 +95,7 @@ def test_a_refused_request_has_no_effect_on_any_node_or_in_a_replay():
                     ("SQL.EXEC", f"{numbers(10)} INSERT INTO visits SELECT i FROM n")]
         for request in requests:
             with unchanged(leader):
-                for reply in (pipeline(conn, [request])[0],
+                for reply in (pipeline(conn, request)[0],
                               multi(conn, [("DEL", "old:0"), ("FUNCTION", "LOAD", library), request, ("INCR", "n")]),
                               multi(conn, [("HF.ATOMIC",), ("EXPIRE", "old:1", 1000), request])):
                     assert is_refused(reply), (request[0], str(reply)[:300])
@@ -109,9 +105,9 @@ def test_a_refused_request_has_no_effect_on_any_node_or_in_a_replay():
         assert {int(node.info("stats")["apply_refusals"]) for node in c.nodes} == {3 * len(requests) + 1}
 
         once = ("HF.ONCE", session, 1, "COPY", "long", "to")
-        assert is_refused(pipeline(conn, [once])[0])
+        assert is_refused(pipeline(conn, once)[0])
         written, read = multi(conn, [("INCR", "n"), ("GET", "long")])  # only the leader reads
-        for reply in pipeline(conn, [("SORT_RO", "set", "ALPHA"), ("ZUNION", 1, "set")]):
+        for reply in pipeline(conn, ("SORT_RO", "set", "ALPHA"), ("ZUNION", 1, "set")):
             assert "apply-memory" in str(reply)
         assert written == 1 and "apply-memory" in str(read)
         assert len(multi(conn, setbits(1) * 100 + [("DEL", f"old:{i}") for i in range(20)])) == 120
@@ -133,7 +129,7 @@ def test_ticks_and_the_common_log_are_never_refused():
         assert budget(child) > MIB
         c.call("SET", "a", 1, "PX", 3000)  # in the child
         c.call("CONFIG", "SET", "apply-memory", 1)
-        assert is_refused(pipeline(child.conn(), [("SET", "a", 2)])[0])
+        assert is_refused(pipeline(child.conn(), ("SET", "a", 2))[0])
         c.call("ACL", "SETUSER", "late", "on", ">secret", "+@all")
         assert child.call("AUTH", "late", "secret") == "OK"
         wait_for("the key to be deleted", lambda: c.call("DBSIZE") == 0)
@@ -162,12 +158,12 @@ def test_r372_the_default_follows_the_smallest_member():
 def test_r373_pipelines_of_small_requests_with_much_data_succeed():
     with capped(1, 300, "--state-memory", "16mb") as (c, conn):
         assert is_refused(multi(conn, setbits(24000)))
-        assert pipeline(conn, setbits(5000) + [("DBSIZE",)]) == [0] * 5000 + [5000]
-        assert pipeline(conn, [("FLUSHALL",)] * 12000) == ["OK"] * 12000
+        assert pipeline(conn, *setbits(5000) + [("DBSIZE",)]) == [0] * 5000 + [5000]
+        assert pipeline(conn, *[("FLUSHALL",)] * 12000) == ["OK"] * 12000
         flushing = ("EVAL", "redis.call('FLUSHALL') " + BITMAPS, 0, "f", 24000)
-        assert all(map(is_refused, pipeline(conn, [flushing] * 4)))
+        assert all(map(is_refused, pipeline(conn, *[flushing] * 4)))
         scripts = [("EVAL", BITMAPS, 0, f"{i}:", 900) for i in range(8)]
-        replies = pipeline(conn, [command for script in scripts for command in (script, ("INCR", "n"))])
+        replies = pipeline(conn, *[command for script in scripts for command in (script, ("INCR", "n"))])
         assert replies[0] == 1 and replies[1::2] == list(range(1, 9)), replies
         assert all(reply == 1 or str(reply).startswith("TRYAGAIN") for reply in replies[::2]), replies
         assert conn.call("DBSIZE") == 1 + 900 * replies[::2].count(1)
@@ -177,7 +173,7 @@ def change_expiries(n, state_mib):
     with capped(1, 600, "--state-memory", f"{state_mib}mb") as (c, conn):
         node, value = c.node(1), b"v" * 50000
         for first in range(0, n, 50):
-            pipeline(conn, [("SET", i, value) for i in range(first, first + 50)])
+            pipeline(conn, *[("SET", i, value) for i in range(first, first + 50)])
         peak = node.rss(is_peak=True)
         assert multi(conn, [("HF.ATOMIC",)] + [("EXPIRE", i, 9000) for i in range(n)]) == ["OK"] + [1] * n
         undone = multi(conn, [("HF.ATOMIC",)] + [("DEL", i) for i in range(1, n)] + [("INCR", 0)])

@@ -18,6 +18,7 @@ from lua_cases import CASES
 from lua_scripts import random_script
 from real_redis import command_table
 from releases import for_each_release, old_server, old_tool
+from replies import answer
 
 SEED = int(os.environ.get("SEED", "1"))
 ROUNDS = int(os.environ.get("ROUNDS", "1"))
@@ -48,11 +49,6 @@ CORRECTED_SCRIPTS = (
     "local n = 0 for i = 1, 5000000 do n = n + i end redis.call('SET', 'long', n)")
 
 
-def attempt(conn, *words):
-    conn.send(*words)
-    return conn.read()
-
-
 def feature_level(node):
     return int(node.info("members")["feature_level"])
 
@@ -77,15 +73,15 @@ def test_old_and_new_nodes_compute_the_same_state():
             for line in CORRECTED:
                 words = line.split() if isinstance(line, str) else line
                 conn.call("EVAL", RECORD, 0, *words)
-                attempt(conn, "HF.ONCE", conn.call("HF.SESSION", "OPEN"), 1, "HF.TXN", "THEN", 1, len(words), *words)
-                attempt(conn, *words)
+                answer(conn, "HF.ONCE", conn.call("HF.SESSION", "OPEN"), 1, "HF.TXN", "THEN", 1, len(words), *words)
+                answer(conn, *words)
                 c.same_digest()
             for script in CORRECTED_SCRIPTS:
-                attempt(conn, "EVAL", script, 0)
+                answer(conn, "EVAL", script, 0)
                 conn.call("EVAL", RECORD, 0, "DBSIZE")
                 c.same_digest()
             for words in CASES:
-                attempt(conn, "HF.ONCE", conn.call("HF.SESSION", "OPEN"), 1, *words)
+                answer(conn, "HF.ONCE", conn.call("HF.SESSION", "OPEN"), 1, *words)
             c.same_digest()
         conn, known = new.conn(), command_table(old.conn()).keys()
         for kind in KINDS:
@@ -96,7 +92,7 @@ def test_old_and_new_nodes_compute_the_same_state():
             c.same_digest()
         rng = random.Random(SEED)
         for i in range(100 * ROUNDS):
-            attempt(conn, "EVAL", random_script(rng), 1, "found", i)
+            answer(conn, "EVAL", random_script(rng), 1, "found", i)
         c.same_digest()
         assert conn.call("HLEN", "found") > 30 and feature_level(new) == 4
 

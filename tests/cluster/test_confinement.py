@@ -7,7 +7,7 @@ import shlex
 
 from harness import Cluster, ReplyError, at, only_in_full, run_tests, tool, wait_for
 from releases import old_server
-from replies import answer, error_of, pipeline, write_all
+from replies import answer, connect_as, error_of, pipeline, write_all
 from shards import Sharded
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -16,15 +16,9 @@ SLOT_0 = "{06S}"
 HOUR = 3600000
 
 
-def log_in(node, name):
-    conn = node.conn()
-    conn.call("AUTH", name, "p")
-    return conn
-
-
 def user(node, name, *rules):
     node.call("ACL", "SETUSER", name, "reset", "+@all", "-@admin", *rules, "on", ">p")
-    return log_in(node, name)
+    return connect_as(node, name, "p")
 
 
 def lease_with(conn, *keys):
@@ -91,7 +85,7 @@ def test_leases_and_sessions_in_one_shard():
         node.stop()
         node.start()
         c.settle()
-        shop, bank, teller = (log_in(node, name) for name in ("shop", "bank", "teller"))
+        shop, bank, teller = (connect_as(node, name, "p") for name in ("shop", "bank", "teller"))
         for lease in (empty, full, locked, mixed):
             check_foreign_lease(shop, lease)
             insert = ("SQL.EXEC", f"INSERT INTO t VALUES ({lease})")
@@ -134,7 +128,7 @@ def test_a_revoke_is_decided_once_for_all_shards():
         c.split()
         near, far = ("{%s}" % c.key_in(shard) for shard in range(2))
         for node in c.nodes:
-            shop, bank = user(node, "shop", "~shop:*"), log_in(node, "bank")
+            shop, bank = user(node, "shop", "~shop:*"), connect_as(node, "bank", "p")
             for mine, other in ((f"shop:{near}", f"bank:{far}"), (f"shop:{far}", f"bank:{near}")):
                 mixed = lease_with(node, mine, other)
                 check_foreign_lease(shop, mixed)
@@ -162,11 +156,11 @@ def test_only_the_owner_revokes_while_a_shard_is_down():
         own, shared, foreign = (lease_with(shop, f"shop:{far}1"), lease_with(node, f"shop:{far}2"),
                                 lease_with(node, f"bank:{far}"))
         c.members_of(1)[0].kill()
-        leaving = log_in(node, "shop")
+        leaving = connect_as(node, "shop", "p")
         leaving.send("HF.LEASE", "REVOKE", foreign)
         assert shop.call("HF.LEASE", "KEEPALIVE", own) == shop.call("HF.LEASE", "KEEPALIVE", shared) == HOUR
         node.call("CLIENT", "KILL", "USER", "shop")
-        shop = log_in(node, "shop")
+        shop = connect_as(node, "shop", "p")
         assert error_of(shop, "HF.LEASE", "REVOKE", foreign).startswith("NOLEADER")
         assert error_of(shop, "HF.LOCK", f"shop:{SLOT_0}", "LEASE", foreign).startswith("NOLEADER")
         assert shop.call("HF.LEASE", "LIST") == [own]
@@ -195,7 +189,7 @@ def test_leases_and_sessions_of_the_previous_level():
         old.binary = binary
         old.start()
         c.settle()
-        shop, bank = log_in(old, "shop"), log_in(old, "bank")
+        shop, bank = connect_as(old, "shop", "p"), connect_as(old, "bank", "p")
         for lease, session in made:
             assert is_refused(shop, "HF.LEASE", "REVOKE", lease)
             assert bank.call("HF.ONCE", session, 1, "HF.LEASE", "REVOKE", lease) == 1

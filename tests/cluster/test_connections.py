@@ -4,17 +4,11 @@ from harness import Cluster, at, run_tests, tool, wait_for
 from hrana_wire import Stream, refusal
 from kafka_clients import Login
 from kafka_wire import METADATA, Kafka
-from replies import as_map, error_of, outcome
+from replies import as_map, connect_as, error_of, outcome
 
 FULL = "ERR max number of clients reached"
 USER_FULL = FULL + " for this user (max-connections)"
 RESERVED = 16
-
-
-def log_in(node, name):
-    conn = node.conn()
-    conn.call("AUTH", name, "p")
-    return conn
 
 
 def wait_connected(admin, n):
@@ -27,7 +21,7 @@ def test_administrators_connect_to_a_full_node():
         admin = node.conn()
         admin.call("ACL", "SETUSER", "shop", "on", ">p", "~*", "+@read", "+@write", "+@connection", "-client|kill")
         admin.call("ACL", "SETUSER", "root", "on", ">p", "~*", "+@all")
-        held = [log_in(node, "shop") for _ in range(40)]
+        held = [connect_as(node, "shop", "p") for _ in range(40)]
         admin.call("CONFIG", "SET", "maxclients", 5)
 
         def status(name=None):
@@ -36,7 +30,7 @@ def test_administrators_connect_to_a_full_node():
         for words in (("AUTH", "shop", "p"), ("HELLO", 3, "AUTH", "shop", "p"), ("GET", "k"), ("SUBSCRIBE", "news")):
             conn = node.conn()
             assert error_of(conn, *words) == FULL and conn.file.read() == b"", words
-        assert error_of(log_in(node, "root"), "AUTH", "shop", "p") == FULL
+        assert error_of(connect_as(node, "root", "p"), "AUTH", "shop", "p") == FULL
         silent = [node.conn() for _ in range(RESERVED + 4)]
         for name in (None, "root"):
             assert (result := status(name))[0] == 0, result
@@ -44,7 +38,7 @@ def test_administrators_connect_to_a_full_node():
         assert all(str(conn.read()) == FULL and conn.file.read() == b"" for conn in silent)
 
         wait_connected(admin, 41)
-        held += [log_in(node, "root") for _ in range(RESERVED)]
+        held += [connect_as(node, "root", "p") for _ in range(RESERVED)]
         for code, _, errors in (status(), status("root"), tool(*at(node), "sql", "SELECT 1")):
             assert code != 0 and FULL in errors and "password" not in errors, errors
         assert held[-1].call("CLIENT", "KILL", "USER", "shop") == 40
@@ -60,7 +54,8 @@ def test_a_user_has_one_limit_for_all_protocols():
         admin.call("ACL", "SETUSER", "shop", "on", ">p", "~*", "+@all", "max-connections=3")
         assert as_map(admin.call("ACL", "GETUSER", "shop"))["max-connections"] == 3
         admin.call("CONFIG", "SET", "sql-idle-timeout", 30000, "sql-transaction-timeout", 30000)
-        redis, kafka, sql = log_in(node, "shop"), Login(node, "PLAIN").enter("shop", "p"), Stream(node, "shop:p")
+        redis, kafka = connect_as(node, "shop", "p"), Login(node, "PLAIN").enter("shop", "p")
+        sql = Stream(node, "shop:p")
         for statement in ("CREATE TABLE t(n)", "BEGIN IMMEDIATE", "INSERT INTO t VALUES (1)", "COMMIT", "SELECT 1"):
             sql.sql(statement)
             assert error_of(node, "AUTH", "shop", "p") == USER_FULL, statement
@@ -76,7 +71,7 @@ def test_a_user_has_one_limit_for_all_protocols():
         kafka.close()
         sql.http.close()
         wait_connected(admin, 2)
-        held = [log_in(node, "shop") for _ in range(3)]
+        held = [connect_as(node, "shop", "p") for _ in range(3)]
         assert error_of(node, "AUTH", "shop", "p") == USER_FULL
         admin.call("ACL", "SETUSER", "shop", "max-connections=0")
 

@@ -111,7 +111,7 @@ def hrana(node):
         s.send(execute(random.choice((ENDLESS, "BEGIN IMMEDIATE", "BEGIN TRANSACTION READONLY"))))
 
 
-def sql(node):
+def statements(node):
     number = random.getrandbits(60)
     with connect(node) as conn:
         found = replies(conn, ("SQL.EXEC", f"INSERT INTO t VALUES ({number}, 'found')"),
@@ -122,7 +122,7 @@ def sql(node):
         conn.send("SQL.QUERY", ENDLESS)
 
 
-VISITS = (pipelines, listeners, handshakes, topics, hrana, sql)
+VISITS = (pipelines, listeners, handshakes, topics, hrana, statements)
 
 
 class Crowd:

@@ -15,8 +15,8 @@ import threading
 import time
 
 from clusters import MIB, SHIM, ShimCluster
-from harness import (HOLDFASTD, PATIENCE, Cluster, Conn, Load, ReplyError, Skip, at, only_in_full, run_tests, tool,
-                     wait_for)
+from harness import HOLDFASTD, PATIENCE, Cluster, Conn, Load, Skip, at, only_in_full, run_tests, tool, wait_for
+from replies import error_if_any
 from small_disks import fill, small_disk
 
 STATE_MIB = int(os.environ.get("HF_TEST_STATE_MIB", "64"))
@@ -250,14 +250,6 @@ def test_a_hung_disk_is_announced_and_costs_no_service():
         c.same_digest()
 
 
-def refusal(node, *command):
-    try:
-        node.call(*command)
-    except ReplyError as e:
-        return str(e)
-    return ""
-
-
 def test_small_files_that_hang_cost_no_leadership():
     with ShimCluster() as c:
         leader = c.leader()
@@ -331,7 +323,8 @@ def test_space_runs_out_and_comes_back():
         node.rules(f"free * {60 * MIB}")
         for n in c.nodes:
             wait_for("a refusal",
-                     lambda: refusal(n, "SET", "k", "v").startswith(f"NOSPACE the disk of node {node.number}"))
+                     lambda: error_if_any(n.call, "SET", "k", "v").startswith(
+                         f"NOSPACE the disk of node {node.number}"))
         assert node.counter("disk_space_level") == 2
         code, text = node.http("/readyz")
         assert code == 503 and "disk space is low" in text, text
@@ -345,7 +338,7 @@ def test_space_runs_out_and_comes_back():
         # So do changes of the members: the full node may be the one that has to go.
         assert leader.call("HF.MEMBER", "DEMOTE", str(node.number)).startswith("OK")
         wait_for("its vote again",  # it has caught up within a moment
-                 lambda: refusal(leader, "HF.MEMBER", "PROMOTE", str(node.number)) == "" and
+                 lambda: error_if_any(leader.call, "HF.MEMBER", "PROMOTE", str(node.number)) == "" and
                  leader.members()[str(node.number)]["role"] == "voter")
         assert os.path.exists(ballast)
 
@@ -353,11 +346,11 @@ def test_space_runs_out_and_comes_back():
         wait_for("the reserve to be given up",
                  lambda: not os.path.exists(ballast) and node.counter("disk_space_level") == 3)
         assert node.counter("disk_reserve_bytes") == 0
-        assert refusal(other, "SET", "k", "v").startswith("NOSPACE")
+        assert error_if_any(other.call, "SET", "k", "v").startswith("NOSPACE")
 
         node.rules(f"free * {67 * MIB}")  # more than the threshold, but not enough more
         wait_for("the level", lambda: node.counter("disk_space_level") == 2)
-        assert refusal(other, "SET", "k", "v").startswith("NOSPACE")
+        assert error_if_any(other.call, "SET", "k", "v").startswith("NOSPACE")
         node.rules(f"free * {80 * MIB}")
         acks = load.count
         wait_for("service without a restart", lambda: other.call("SET", "k", "v") == "OK" and load.count > acks + 20)
@@ -390,7 +383,7 @@ def test_a_disk_that_is_really_full():
 
             # Little by little: refused before it hurts, everything else goes on, and nobody stops.
             filler = fill(node.dir, leave=30 * MIB)
-            wait_for("a refusal", lambda: refusal(c.nodes[0], "SET", "k", "v").startswith("NOSPACE"))
+            wait_for("a refusal", lambda: error_if_any(c.nodes[0].call, "SET", "k", "v").startswith("NOSPACE"))
             os.unlink(filler)
             acks = load.count
             wait_for("service again", lambda: load.count > acks + 50)
@@ -402,7 +395,8 @@ def test_a_disk_that_is_really_full():
                     wait_for("the small disk to lead", lambda: make_leader(c, node))
                 filler = fill(node.dir)
                 wait_for("the node to notice",
-                         lambda: not node.alive() or refusal(c.nodes[0], "SET", "k", "v").startswith("NOSPACE"))
+                         lambda: not node.alive() or
+                         error_if_any(c.nodes[0].call, "SET", "k", "v").startswith("NOSPACE"))
                 os.sync()
                 died = not node.alive()
                 if died:
@@ -458,7 +452,7 @@ def test_accepted_values_fit_into_the_database():
     """R785. The journal alone could take three times as many as the WAL then has room for."""
     with node_on_small_disk(200, "--commit-interval", "60000", "--journal-max-bytes", "1gb") as node:
         value = os.urandom(MIB)
-        assert next(filter(None, (refusal(node, "SET", i, value) for i in range(200)))).startswith("NOSPACE")
+        assert next(filter(None, (error_if_any(node.call, "SET", i, value) for i in range(200)))).startswith("NOSPACE")
         commit_all(node)
 
 
@@ -496,7 +490,7 @@ def test_deleting_makes_room_on_a_full_disk():
     value = os.urandom(400000)
 
     def is_refused(key):
-        text = refusal(node, "SET", key, value)
+        text = error_if_any(node.call, "SET", key, value)
         assert text == "" or text.startswith("NOSPACE"), text
         return text != ""
 
@@ -524,7 +518,7 @@ def test_deleting_makes_room_on_a_full_disk():
         n = fill_up()
         for i in range(n):
             assert node.call("DEL", f"k{i}") == 1
-        wait_for("service again", lambda: refusal(node, "SET", "again", "1") == "")
+        wait_for("service again", lambda: error_if_any(node.call, "SET", "again", "1") == "")
         wait_for("the space of the values", lambda: node.counter("store_reusable_bytes") > n * len(value) * 0.9)
         again = fill_up()
         assert again > n // 2, f"{n} values the first time, then {again}"
@@ -541,12 +535,12 @@ def test_vacuum_needs_less_room_than_it_releases():
         assert tool("compact", *at(node))[0] == 0  # it also empties the WAL
         node.call("CONFIG", "SET", "commit-interval", 60000)
         fill(node.dir, leave=30 * MIB)
-        wait_for("a refusal", lambda: refusal(node, "SET", "k", "v").startswith("NOSPACE"))
+        wait_for("a refusal", lambda: error_if_any(node.call, "SET", "k", "v").startswith("NOSPACE"))
         node.call("SQL.EXEC", "DROP TABLE gone")
         node.call("SQL.EXEC", "VACUUM")
         assert tool("compact", *at(node))[0] == 0
         assert os.path.getsize(node.state_file()) < MIB and "cannot be written" not in node.log_text()
-        wait_for("service again", lambda: refusal(node, "SQL.EXEC", "INSERT INTO kept VALUES (2)") == "")
+        wait_for("service again", lambda: error_if_any(node.call, "SQL.EXEC", "INSERT INTO kept VALUES (2)") == "")
 
 
 def write_much(c, stopping):

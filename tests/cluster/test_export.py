@@ -10,22 +10,15 @@ import sys
 from contextlib import contextmanager
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from harness import HOLDFAST, PATIENCE, Cluster, Conn, ReplyError, Skip, at, run_tests, tool, wait_for  # noqa: E402
+from harness import HOLDFAST, PATIENCE, Cluster, Conn, Skip, at, run_tests, tool, wait_for  # noqa: E402
 from node_files import read  # noqa: E402
-from replies import error_of  # noqa: E402
+from replies import checked_pipeline, error_of  # noqa: E402
 from sources import PROGRAMS, Source, available  # noqa: E402
 
 LIBRARY = "#!lua name=lib\nredis.register_function('answer', function() return 42 end)"
 LATER = 4_000_000_000_000  # Unix time in milliseconds
 READS = {"string": ("GET",), "list": ("LRANGE", 0, -1), "set": ("SMEMBERS",), "hash": ("HGETALL",),
          "zset": ("ZRANGE", 0, -1, "WITHSCORES"), "stream": ("XRANGE", "-", "+")}
-
-
-def run_all(conn, commands):
-    conn.raw(b"".join(Conn.encode(*words) for words in commands))
-    replies = [conn.read() for _ in commands]
-    assert not any(isinstance(reply, ReplyError) for reply in replies), replies
-    return replies
 
 
 def pairs(flat):
@@ -36,7 +29,7 @@ def fill(node):
     """All types, and the lengths and numbers at which an encoding changes."""
     odd = [b"", b"\0\xff", "007", "-128", "32768", "-2147483649", "x" * 63, "y" * 64, "z" * 16383, "w" * 16384]
     many = range(2500)  # more than one page of a collection
-    run_all(node.conn(), [
+    checked_pipeline(node.conn(), [
         *(["SET", word, word] for word in odd), ["SET", "expiring", "v", "PXAT", LATER],
         ["SETRANGE", "long", 1_200_000, "end"], ["RPUSH", "list", *odd, *many], ["SADD", "set", *odd, *many],
         ["HSET", "hash", *(w for word in [*odd, *many] for w in (word, word))], ["PEXPIREAT", "hash", LATER],
@@ -65,9 +58,10 @@ def contents(server):
     for database in (0, 3, 15):
         conn.call("SELECT", database)
         keys = conn.call("KEYS", "*")
-        kinds = run_all(conn, [["TYPE", key] for key in keys])
-        values = run_all(conn, [[READS[kind][0], key, *READS[kind][1:]] for key, kind in zip(keys, kinds)])
-        for key, kind, value, end in zip(keys, kinds, values, run_all(conn, [["PEXPIRETIME", key] for key in keys])):
+        kinds = checked_pipeline(conn, [["TYPE", key] for key in keys])
+        values = checked_pipeline(conn, [[READS[kind][0], key, *READS[kind][1:]] for key, kind in zip(keys, kinds)])
+        for key, kind, value, end in zip(keys, kinds, values,
+                                         checked_pipeline(conn, [["PEXPIRETIME", key] for key in keys])):
             value = (sorted(value) if kind == "set" else pairs(value) if kind == "hash" else
                      list(zip(value[::2], map(float, value[1::2]))) if kind == "zset" else
                      (value, describe_stream(conn, key)) if kind == "stream" else value)
@@ -123,7 +117,7 @@ def test_every_server_loads_the_same_data_from_every_input():
         assert not glob.glob(os.path.join(c.dir, "*.state")) and not glob.glob(os.path.join(c.dir, "*.part"))
 
         node = c.leader()
-        run_all(node.conn(), [["FLUSHALL"], ["FUNCTION", "FLUSH"]])
+        checked_pipeline(node.conn(), [["FLUSHALL"], ["FUNCTION", "FLUSH"]])
         code, _, err = tool("import", *at(node), other, "--quiet")
         assert code == 0 and contents(node) == expected, err
 
@@ -132,7 +126,7 @@ def test_losses_are_named_and_a_target_avoids_them():
     with Cluster(1) as c:
         node, path = c.node(1), os.path.join(c.dir, "dump.rdb")
         lease = node.call("HF.LEASE", "GRANT", 600_000)
-        run_all(node.conn(), [
+        checked_pipeline(node.conn(), [
             ["SET", "leased", "v"], ["HF.LEASE", "ATTACH", lease, "leased"], ["HF.LOCK", "lock\x1b", 600_000],
             ["XADD", "wide", "1-1", "n" * 16378, "v" * 16378, "f", "w" * 2097146],
             ["HF.SESSION", "OPEN", 600_000], ["HF.TOPIC", "CREATE", "orders"], ["SCRIPT", "LOAD", "return 1"],
@@ -143,7 +137,7 @@ def test_losses_are_named_and_a_target_avoids_them():
             ["XGROUP", "CREATE", "s", "g", 0], ["XREADGROUP", "GROUP", "g", "x", "STREAMS", "s", ">"]])
         first = node.call("XRANGE", "s", "-", "+")[0][0]
         node.call("XNACK", "s", "g", "FAIL", "IDS", 1, first)
-        run_all(node.conn(), [["AUTH", "ada", "secret"], ["SET", "private", "v"], ["RESET"]])
+        checked_pipeline(node.conn(), [["AUTH", "ada", "secret"], ["SET", "private", "v"], ["RESET"]])
 
         result, err = export(*at(node), "--rdb", path)
         assert set(result["losses"].values()) == {1} and result["keys"] == 4, result
@@ -186,9 +180,9 @@ def test_sync_needs_the_right_serves_no_replica_and_waits_for_its_client():
         node.start("--audit-log", audit)
         c.settle()
         size = 24 << 20  # more than the buffers of a socket
-        run_all(node.conn(), [["FUNCTION", "LOAD", LIBRARY], ["SETRANGE", "long", size, "end"],
-                              ["ACL", "SETUSER", "app", "on", ">a", "~*", "+@all", "-@admin"],
-                              ["ACL", "SETUSER", "copy", "on", ">c", "+sync", "+replconf"]])
+        checked_pipeline(node.conn(), [["FUNCTION", "LOAD", LIBRARY], ["SETRANGE", "long", size, "end"],
+                                       ["ACL", "SETUSER", "app", "on", ">a", "~*", "+@all", "-@admin"],
+                                       ["ACL", "SETUSER", "copy", "on", ">c", "+sync", "+replconf"]])
         assert b"NOPERM" in cli("redis7", node, "--user", "app", "--pass", "a", "--rdb", path).stderr
         assert cli("redis7", node, "--user", "copy", "--pass", "c", "--functions-rdb", path).returncode == 0
         with loaded("redis7", path) as server:

@@ -87,7 +87,7 @@ class App:
         return call("LPOP", self.name, 1000) or []
 
 
-def outcome(program, path):
+def read_or_error(program, path):
     try:
         return program.connect(str(path)).value("SELECT n FROM t")
     except sqlite3.Error as e:
@@ -150,7 +150,7 @@ def test_load_extension_can_be_repeated():
                 p.run("c = sqlite3.connect(':memory:'); c.enable_load_extension(True); c.load_extension(path)",
                       path=path)
                 p.run("c.close()")
-                assert outcome(p, "app.db") == 7
+                assert read_or_error(p, "app.db") == 7
                 p.connect(uri(app.name)).execute(PUSH, app.name, "once")
                 assert app.pushed() == [b"once"]
     late = app.run("sqlite3", "app.db", f".load '{LIBRARY}'", preload=False)
@@ -276,8 +276,8 @@ def test_a_shared_cache_does_not_share_a_login():
     app = App()
     with app.program() as p:
         for path in "file:app.db?cache=shared", uri(app.name, cache="shared"):
-            assert outcome(p, path) == 7
-            assert outcome(p, path + "&user=nobody&password=wrong") == "SQLITE_CANTOPEN"
+            assert read_or_error(p, path) == 7
+            assert read_or_error(p, path + "&user=nobody&password=wrong") == "SQLITE_CANTOPEN"
         assert p.connect("app.db").execute("PRAGMA database_list")[0][2] == app.link
 
 
@@ -286,9 +286,9 @@ def test_the_text_of_a_link():
     line = f"holdfast database {app.name}"
     with app.program() as p:
         for n, text in enumerate((line, f"\ufeff{line}\r\n", f"\n\r\n {line} \t\r\r\n\n")):
-            assert outcome(p, app.write(f"good{n}", text)) == 7, text
+            assert read_or_error(p, app.write(f"good{n}", text)) == 7, text
         for n, text in enumerate((f"{line}\n{line}", f"{line}\0", f"{line}?user=a", line + "x" * 129, line[:18])):
-            assert outcome(p, app.write(f"bad{n}", text)) == "SQLITE_NOTADB", text
+            assert read_or_error(p, app.write(f"bad{n}", text)) == "SQLITE_NOTADB", text
 
 
 def test_links_count_only_in_their_directories():
@@ -299,18 +299,18 @@ def test_links_count_only_in_their_directories():
         app.write(name, text)
     os.symlink("release1", app.dir / "current")
     with app.program(HOLDFAST_LINKS="absent::.:current/") as p:
-        assert outcome(p, "uploads/a.db") == "SQLITE_NOTADB" and "HOLDFAST_LINKS" in p.stderr()
+        assert read_or_error(p, "uploads/a.db") == "SQLITE_NOTADB" and "HOLDFAST_LINKS" in p.stderr()
         os.symlink("shared/b.db", app.dir / "b.db")
         os.symlink("release2", app.dir / "next")
         os.rename(app.dir / "next", app.dir / "current")
         for path in "b.db", "current/c.db", "release1/c.db", "uploads/../app.db":
-            assert outcome(p, path) == 7, path
+            assert read_or_error(p, path) == 7, path
         p.run("os.chdir('uploads')")
-        assert outcome(p, "a.db") == "SQLITE_NOTADB" and outcome(p, app.link) == 7
+        assert read_or_error(p, "a.db") == "SQLITE_NOTADB" and read_or_error(p, app.link) == 7
     with app.program(HOLDFAST_LINKS=None) as p:
-        assert outcome(p, "app.db") == "SQLITE_NOTADB"
+        assert read_or_error(p, "app.db") == "SQLITE_NOTADB"
         p.run("os.environ['HOLDFAST_LINKS'] = '.'")
-        assert outcome(p, "app.db") == 7
+        assert read_or_error(p, "app.db") == 7
 
 
 def test_a_lost_link_does_not_become_a_database():
@@ -320,13 +320,13 @@ def test_a_lost_link_does_not_become_a_database():
     os.symlink(App().link, app.dir / "symbolic.db")
     with app.program() as p:
         p.run("os.remove('app.db'); os.remove('symbolic.db'); open('emptied.db', 'w').close()")
-        assert outcome(p, link(app.dir, app.name, "later.db")) == 7
+        assert read_or_error(p, link(app.dir, app.name, "later.db")) == 7
         os.remove(app.dir / "later.db")
         for path in "app.db", "emptied.db", "symbolic.db", "later.db":
-            assert outcome(p, path) == "SQLITE_CANTOPEN" and f"{path} was deleted" in p.stderr(), path
+            assert read_or_error(p, path) == "SQLITE_CANTOPEN" and f"{path} was deleted" in p.stderr(), path
             p.connect(":memory:").error("VACUUM INTO ?", path)
         assert app.files() == ["emptied.db"] and os.path.getsize(emptied) == 0
-        assert outcome(p, link(app.dir, app.name, "app.db")) == 7
+        assert read_or_error(p, link(app.dir, app.name, "app.db")) == 7
     done = app.tool("exec", "sh", "-c", "rm app.db; sqlite3 app.db 'CREATE TABLE t(n)'", status=1)
     assert "was deleted" in done.stderr and app.files() == [".app.db.holdfast", "emptied.db"]
     assert "there is no link in" in app.tool("exec", "true", status=1).stderr

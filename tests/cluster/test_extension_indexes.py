@@ -13,7 +13,7 @@ from harness import Cluster, ReplyError, at, run_tests, tool, wait_for
 from newer_sqlite import newer_environment
 from operations import lead
 from releases import level
-from replies import error_of, login, rows
+from replies import error_of, new_user, rows
 from tool_runs import sql, succeed
 
 # The text of this number is 0.3 with the SQLite of Debian 12 or 13, and has 17 digits with a current one.
@@ -325,7 +325,7 @@ def test_probes_of_any_text_stay_within_the_limits_and_permissions():
     with Cluster(1, ["--sql-statement-timeout", "300"]) as c:
         node, rng = c.leader(), random.Random(1)
         sql(node, "CREATE TABLE secret(x)")
-        conn = login(node, node, "reader", "+sql.query", "%R~table:other")
+        conn = new_user(node, node, "reader", "+sql.query", "%R~table:other")
         query = "SQL.QUERY", "SELECT length(hf_probe(?, ?, 0, 0))"
         assert "no such table" in error_of(conn, *query, "t(x)", "t(abs((SELECT x FROM secret)))")
         endless = "t((WITH n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT max(i) FROM n))"

@@ -7,22 +7,15 @@ import time
 
 import restores
 from archives import Directory, start_archive
-from harness import Cluster, ReplyError, at, run_tests, tool, wait_for
+from harness import Cluster, at, run_tests, tool, wait_for
 from hrana_wire import Stream, refusal
 from kafka_clients import COMMIT, HEARTBEAT, JOIN, SYNC, Producer, ask
 from kafka_wire import INIT_PRODUCER_ID, Kafka, batch, encode
 from releases import old_server
-from replies import as_map
+from replies import as_map, error_of
 
 STEP = 10 ** 12  # HF_OFFSET_STEP
 OUT_OF_RANGE, UNKNOWN_MEMBER, OUT_OF_ORDER, INVALID_TXN_STATE, INVALID_MAPPING = 1, 25, 45, 48, 49
-
-
-def error_of(client, *command):
-    try:
-        return client.call(*command)
-    except ReplyError as e:
-        return str(e).split()[0]
 
 
 def is_closed(conn):
@@ -49,8 +42,8 @@ def holder_of_locks(node):
     token = node.call("HF.LOCK", "lock", 600000)
     lease, version = node.call("HF.LEASE", "GRANT", 600000), node.call("HF.CAS", "versioned", "VERSION", 0, "lost")
     yield
-    assert error_of(node, "HF.FENCED", "lock", token, "SET", "k", 1) == "FENCED"
-    assert error_of(node, "HF.LEASE", "KEEPALIVE", lease) == "LEASEEXPIRED"
+    assert error_of(node, "HF.FENCED", "lock", token, "SET", "k", 1).split()[0] == "FENCED"
+    assert error_of(node, "HF.LEASE", "KEEPALIVE", lease).split()[0] == "LEASEEXPIRED"
     assert node.call("HF.FENCED", "kept", kept, "SET", "k", 1) == "OK"
     for issued in (node.call("HF.LOCK", "lock", 600000), node.call("HF.LEASE", "GRANT", 600000),
                    node.call("HF.CAS", "versioned", "VERSION", 0, "new")):
@@ -65,7 +58,7 @@ def session(node):
     assert node.call("HF.ONCE", early, 2, "INCR", "counter") == 2
     yield
     assert node.call("HF.SESSION", "OPEN", 600000) > late
-    assert error_of(node, "HF.ONCE", late, 1, "INCR", "counter") == "SESSIONEXPIRED"
+    assert error_of(node, "HF.ONCE", late, 1, "INCR", "counter").split()[0] == "SESSIONEXPIRED"
     assert node.call("HF.ONCE", early, 1, "INCR", "counter") == 1
     assert node.call("HF.ONCE", early, 3, "ACK", 3, "INCR", "counter") == 2
 
@@ -81,7 +74,7 @@ def watcher(node):
     for _ in range(last - first + 10):  # a log that had not skipped would reach the position
         node.call("SET", "other", 1)
     for position in first, last:
-        assert error_of(node, "HF.WATCH", "watched", "FROM", position) == "NOHISTORY"
+        assert error_of(node, "HF.WATCH", "watched", "FROM", position).split()[0] == "NOHISTORY"
     assert node.call("HF.WATCH", "watched", "LIST")[1] == []
 
 

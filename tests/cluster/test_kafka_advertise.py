@@ -3,9 +3,10 @@
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_kafka_advertise.py [part of a test's name ...]"""
 import contextlib
 
-from harness import Cluster, ReplyError, free_ports, only_in_full, run_tests, wait_for
+from harness import Cluster, free_ports, only_in_full, run_tests, wait_for
 from kafka_wire import FIND_COORDINATOR, Kafka
 from releases import old_server
+from replies import error_of
 from shards import Machines, Sharded
 
 DESCRIBE_CLUSTER = 60
@@ -81,13 +82,6 @@ def test_members_of_0_4_0_report_it():
         wait_for_addresses(c.nodes, others | {("127.0.0.1", new.kafka_port)})
 
 
-def refusal(conn, name, value):
-    conn.send("CONFIG", "SET", name, value)
-    reply = conn.read()
-    assert isinstance(reply, ReplyError), (name, value, reply)
-    return str(reply)
-
-
 def test_the_second_port_and_refusals():
     name, port = "kafka-second-advertise", free_ports(1)
     with Cluster(1, extra=["--kafka-second-listen", f"127.0.0.1:{port}"]) as c:
@@ -97,15 +91,15 @@ def test_the_second_port_and_refusals():
         assert conn.call("CONFIG", "SET", name, "[::1]:9") == "OK"
         assert advertised(port) == ({("::1", 9)},) * 3
         for value in ("host", "host:0", "host:65536", ":1", "a:1,b:2", "a b:1", "PLAINTEXT://a:1", "a" * 300 + ":1"):
-            assert "must be host:port" in refusal(conn, name, value)
+            assert "must be host:port" in error_of(conn, "CONFIG", "SET", name, value)
         for value in ("0.0.0.0:1", "[::]:1", "*:1"):
-            assert "wildcard" in refusal(conn, name, value)
-        assert "has no kafka-listen" in refusal(conn, "KAFKA-ADVERTISE", "a:1")
+            assert "wildcard" in error_of(conn, "CONFIG", "SET", name, value)
+        assert "has no kafka-listen" in error_of(conn, "CONFIG", "SET", "KAFKA-ADVERTISE", "a:1")
         conn.call("ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all", "-@admin")
         conn.call("HF.TENANT", "CREATE", "acme", "secret")
         for user in ("app", "acme"):
             assert conn.call("AUTH", user, "secret") == "OK"
-            assert "NOPERM" in refusal(conn, name, "a:1")
+            assert "NOPERM" in error_of(conn, "CONFIG", "SET", name, "a:1")
         assert advertised(port) == ({("::1", 9)},) * 3
 
 

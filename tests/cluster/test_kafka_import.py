@@ -23,6 +23,7 @@ from kafka_wire import Kafka, batch, batch_at, crc32c
 from manual import check
 from relay import Relay
 from releases import old_server
+from replies import as_raw_map
 
 FETCH, OFFSET_COMMIT, JOIN_GROUP, LEAVE_GROUP, INIT_PRODUCER_ID, ADD_PARTITIONS, END_TXN = 1, 8, 11, 13, 22, 24, 26
 OFFSET_FETCH, SYNC_GROUP, DESCRIBE_CONFIGS, ALTER_CONFIGS = 9, 14, 32, 33
@@ -58,25 +59,21 @@ def records(brokers, topic):
     return sorted(({**r, "broker": None} for r in found), key=lambda r: (r["partition"], r["offset"]))
 
 
-def as_map(reply):
-    return {name.decode(): value for name, value in zip(reply[::2], reply[1::2])}
-
-
 def ranges(node, topic):
-    return [(p["first"], p["stable"]) for p in map(as_map, node.call("HF.TOPIC", "OFFSETS", topic))]
+    return [(p["first"], p["stable"]) for p in map(as_raw_map, node.call("HF.TOPIC", "OFFSETS", topic))]
 
 
 def describe(node, topic):
-    return as_map(node.call("HF.TOPIC", "DESCRIBE", topic))
+    return as_raw_map(node.call("HF.TOPIC", "DESCRIBE", topic))
 
 
 def settings(node, topic):
-    return as_map(describe(node, topic)["settings"])
+    return as_raw_map(describe(node, topic)["settings"])
 
 
 def offsets(node, group):
     return [(o["topic"], o["partition"], o["offset"], o["metadata"])
-            for o in map(as_map, node.call("HF.GROUP", "OFFSETS", group))]
+            for o in map(as_raw_map, node.call("HF.GROUP", "OFFSETS", group))]
 
 
 def create(node, topic, partitions=1, **values):
@@ -123,7 +120,7 @@ def move(brokers, target, *args, code=0, env=None, scheme="kafka"):
 
 
 @contextlib.contextmanager
-def running(brokers, target, *args):
+def importing(brokers, target, *args):
     with tempfile.TemporaryFile() as log:
         process = subprocess.Popen([HOLDFAST, *at(target), "import", f"kafka://{brokers}", *args], env=CLEAN,
                                    stdin=subprocess.DEVNULL, stdout=log, stderr=log)
@@ -141,7 +138,7 @@ def running(brokers, target, *args):
 
 @contextlib.contextmanager
 def following(brokers, target, *args):
-    with running(brokers, target, "--follow", *args) as process:
+    with importing(brokers, target, "--follow", *args) as process:
         process.expect("caught up")
         yield process
         process.terminate()
@@ -327,7 +324,7 @@ def test_follow_and_cut_over():
         kafka = Kafka(source.kafka_port)
         member = kafka.ask(JOIN_GROUP, 0, "d-group", 600000, "", "consumer", [("range", b"")])[4]
         unfinished = Transaction(source, "d1", "d.t", b"last")
-        with running(brokers, target, "--cut-over", "--then", "echo switched", *selection) as cut:
+        with importing(brokers, target, "--cut-over", "--then", "echo switched", *selection) as cut:
             cut.expect("waiting, because group d-group has members")
             kafka.ask(LEAVE_GROUP, 0, "d-group", member)
             source.call("HF.GROUP", "COMMIT", "d-group", "d.t", 0, 4)
@@ -361,17 +358,17 @@ def test_every_step_notices_an_open_transaction():
     append(source, "n.t", "before")
     unfinished = Transaction(source, "n1", "n.t", b"open")
     append(source, "n.t", "after")
-    with running(*args, "--check") as checker:
+    with importing(*args, "--check") as checker:
         assert text in move(*args, "--timeout", 4000, code=1)
         assert checker.wait(PATIENCE) == 0
         assert f"warning: {text}" in checker.text() and "up to 3 records" in checker.text()
     assert produce(target, "n.t", batch([b"too early"]))[0] == TOO_LARGE
-    with running(*args, "--follow", "--json") as follower:
+    with importing(*args, "--follow", "--json") as follower:
         assert text in move(*args, "--verify", "--timeout", 4000, code=1)
         follower.expect(text)
         follower.expect('"lag":2')
         assert "caught up" not in follower.text()
-    with running(*args) as copy:
+    with importing(*args) as copy:
         copy.expect("waiting for open transactions")
         later = Transaction(source, "n2", "n.t", b"not awaited")
         unfinished.end(False)
@@ -494,7 +491,7 @@ def slow_cut_over_outwaits_a_member_that_does_not_leave():
     with contextlib.closing(Kafka(source.kafka_port)) as kafka:
         joined = kafka.ask(JOIN_GROUP, 0, "s-group", 45000, "", "consumer", [("stream", b"")])
         assert kafka.ask(SYNC_GROUP, 0, "s-group", joined[1], joined[4], [(joined[4], b"")])[0] == 0
-    with running(address(source), target, "--cut-over", "--topic", "s.t") as cut:
+    with importing(address(source), target, "--cut-over", "--topic", "s.t") as cut:
         cut.expect("group s-group has members")
         assert cut.wait(60 + PATIENCE) == 0
 

@@ -10,12 +10,7 @@ from archives import Directory, start_archive, wait_archived
 from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, at, run_tests, tool, wait_for
 from kafka_clients import Login
 from kafka_wire import batch
-
-
-def login(node, user):
-    conn = node.conn()
-    conn.call("AUTH", user, "secret")
-    return conn
+from replies import connect_as
 
 
 def lines(store, *options):
@@ -28,7 +23,7 @@ def objects(store, *options):
 
 
 def check_senders(c, store):
-    ann, bob = login(c.followers()[0], "ann"), login(c.leader(), "bob")
+    ann, bob = connect_as(c.followers()[0], "ann", "secret"), connect_as(c.leader(), "bob", "secret")
     ann.send("BLPOP", "jobs", 0)
     bob.call("RPUSH", "jobs", "x")
     assert ann.read() == [b"jobs", b"x"]
@@ -51,7 +46,7 @@ def check_senders(c, store):
 
 
 def check_commands(c, store):
-    ann = login(c.leader(), "ann")
+    ann = connect_as(c.leader(), "ann", "secret")
     for command in (("SELECT", 2), ("SET", "k", b"\x1b[2J\n" + b"v" * 200), ("MULTI",), ("GET", "k"), ("DEL", "k"),
                     ("SET", "other", 1), ("EXEC",), ("UNLINK", *range(40), "k", 40), ("FLUSHDB",), ("SELECT", 0),
                     ("HF.PRODUCE", "orders", "VALUE", "v")):
@@ -75,7 +70,7 @@ def check_commands(c, store):
 
 
 def check_effects(c, store):
-    ann = login(c.leader(), "ann")
+    ann = connect_as(c.leader(), "ann", "secret")
     ann.call("SET", "e:timed", 1, "PX", 1)
     wait_for("the expiry", lambda: ann.call("GET", "e:timed") is None)
     ann.call("MSET", "e:hidden", 1, "e:leased", 1)

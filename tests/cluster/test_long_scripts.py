@@ -30,7 +30,7 @@ def wait_busy(node):
     wait_for("a running script", lambda: node.counter("scripts_busy") > 0)
 
 
-def pipeline(node, commands):
+def send_singly(node, commands):
     conn = node.conn(PATIENCE * 4)
     for words in commands:
         conn.send(*words)
@@ -44,11 +44,11 @@ def test_other_clients_wait_and_get_no_errors():
         leader.call("CONFIG", "SET", "script-steps", 10 ** 12)
         leader.call("SET", "read", "value")
         term, script = leader.info()["raft_term"], spinner(leader.conn(), TIMEOUT_S)
-        scripts = pool.submit(pipeline, follower, [("EVAL", script, 0)] * 2)
+        scripts = pool.submit(send_singly, follower, [("EVAL", script, 0)] * 2)
         wait_busy(leader)
         write = [("SET", "large", "x" * 900000)]
-        writes = [pool.submit(pipeline, node, write) for node in [leader] * 8 + [follower] * 44]
-        reads = [pool.submit(pipeline, node, [("GET", "read"), ("EVAL_RO", "return 1", 0)]) for node in c.nodes]
+        writes = [pool.submit(send_singly, node, write) for node in [leader] * 8 + [follower] * 44]
+        reads = [pool.submit(send_singly, node, [("GET", "read"), ("EVAL_RO", "return 1", 0)]) for node in c.nodes]
         assert error_of(leader, "SCRIPT", "KILL").startswith("UNKILLABLE")
         assert all(node.call("PING") == "PONG" and node.http("/readyz?ignore-disk")[0] == 200 for node in c.nodes)
         assert scripts.result() == [b"done"] * 2

@@ -14,6 +14,7 @@ import certificates
 from commands_hyperlog import HEADER_BYTES, registers
 from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, ReplyError, at, free_ports, pause, run_tests, tool, wait_for
 from relay import Relay, relayed_user
+from replies import as_raw_map
 from sources import PROGRAMS, Source, SourceCluster, Writes, available
 
 SEED, FAULTS = int(os.environ.get("SEED", "1")), int(os.environ.get("FAULTS", "1"))
@@ -25,10 +26,6 @@ LIBRARY = "#!lua name=lib\nredis.register_function('f', function() return 1 end)
 
 
 # ---- the data of a server ----
-
-def named(reply):
-    return dict(zip((name.decode() for name in reply[::2]), reply[1::2]))
-
 
 def read_string(conn, key):
     value = conn.call("GET", key)
@@ -50,9 +47,9 @@ def read_sorted_set(conn, key):
 
 def read_stream(conn, key):
     """Without delivery counts, times and idle consumers, in which a replica of Redis differs too."""
-    info = named(conn.call("XINFO", "STREAM", key, "FULL", "COUNT", 0))
+    info = as_raw_map(conn.call("XINFO", "STREAM", key, "FULL", "COUNT", 0))
     groups = [(g["name"], g["last-delivered-id"], [entry[:2] for entry in g["pending"]])
-              for g in map(named, info["groups"])]
+              for g in map(as_raw_map, info["groups"])]
     return info["entries"], info["last-generated-id"], info["entries-added"], groups
 
 
@@ -74,7 +71,7 @@ def data_of(*servers):
                     value = kind != "none" and READERS[kind](conn, key)
                     if value or kind == "string":  # a hash is empty if all its fields have expired
                         data[database, key] = kind, expiry, value
-            for library in map(named, conn.call("FUNCTION", "LIST", "WITHCODE")):
+            for library in map(as_raw_map, conn.call("FUNCTION", "LIST", "WITHCODE")):
                 data["library", library["library_name"]] = library["library_code"]
     return data
 
@@ -99,7 +96,7 @@ def servers(*ports):
     return "--server", ",".join(f"127.0.0.1:{port}" for port in ports)
 
 
-def succeed(*args, env=None):
+def succeed_cleanly(*args, env=None):
     code, out, err = tool(*args, env=env)
     assert code == 0 and "Sanitizer" not in err and "runtime error" not in err, (args, code, out, err)
     return out
@@ -140,7 +137,7 @@ class Follower:
         """The cluster has what these servers have executed so far."""
         def has_all():
             assert self.proc.poll() is None, f"--follow ended with {self.proc.returncode}"
-            rows = map(named, self.cluster.up()[0].call("HF.FOLLOW", "LIST"))
+            rows = map(as_raw_map, self.cluster.up()[0].call("HF.FOLLOW", "LIST"))
             offsets = {row["id"].decode(): row["offset"] for row in rows}
             return all(offsets.get(source.info("replication")["master_replid"], -1) >= target
                        for source, target in targets)
@@ -201,10 +198,10 @@ def move_with_faults(kind, is_diskless):
             assert full_loads(source) == loads, "a break caused a full load"
 
         wait_short_expiries(source)
-        succeed("import", "--verify", source.url, *direct)
+        succeed_cleanly("import", "--verify", source.url, *direct)
         expected = data_of(source)
         assert expected[0, b"counter"][2] == str(writes.rounds).encode()
-        succeed("import", "--cut-over", upstream.url, *direct)
+        succeed_cleanly("import", "--cut-over", upstream.url, *direct)
         assert follower.proc.wait(PATIENCE) == 0
         assert_equal(expected, data_of(c.leader()))
         c.same_digest()
@@ -226,7 +223,7 @@ def test_move_from_a_redis_cluster():
     kind = "redis8" if PROGRAMS["redis8"] else "redis7"
     with SourceCluster(kind, extra=["--repl-backlog-size", "64mb"]) as source, Cluster(1) as c:
         node, shards = c.leader(), source.primaries
-        assert "0 errors" in succeed("import", "--check", source.url)
+        assert "0 errors" in succeed_cleanly("import", "--check", source.url)
         writers = [Writes(shard, SEED + i, source.tag(shard)) for i, shard in enumerate(shards)]
 
         def write():
@@ -246,7 +243,7 @@ def test_move_from_a_redis_cluster():
             follower.start().wait_for(*shards)
             wait_short_expiries(shards[0])
             expected = data_of(*shards)
-            succeed("import", "--cut-over", source.url, *at(node))
+            succeed_cleanly("import", "--cut-over", source.url, *at(node))
             assert follower.proc.wait(PATIENCE) == 0
         assert_equal(expected, data_of(node))
         node.call("DEL", f"{writers[2].tag}counter")
@@ -268,7 +265,7 @@ def test_move_with_tls_and_a_user():
         code, out, _ = tool("import", "--check", *options)
         assert code == 1 and "error: permission +psync" in out, out
         source.call("ACL", "SETUSER", "mover", "+psync")
-        assert "unchecked" not in succeed("import", "--check", *options)
+        assert "unchecked" not in succeed_cleanly("import", "--check", *options)
         assert full_loads(source) == 0, "the check has started a synchronization"
 
         with Follower(c, *options) as follower:
@@ -276,9 +273,9 @@ def test_move_with_tls_and_a_user():
                 follower.wait_for(source)
                 writes.wait_rounds(5)
             wait_short_expiries(source)
-            succeed("import", "--verify", *options)
+            succeed_cleanly("import", "--verify", *options)
             expected = data_of(source)
-            succeed("import", "--cut-over", *options)
+            succeed_cleanly("import", "--cut-over", *options)
             assert follower.proc.wait(PATIENCE) == 0
             assert password not in follower.said()
         assert_equal(expected, data_of(node))
@@ -295,17 +292,17 @@ def test_round_trip():
         wait_short_expiries(origin)
         expected = data_of(origin)
         origin.call("SAVE")
-        succeed("import", os.path.join(origin.dir, "dump.rdb"), *at(node))
+        succeed_cleanly("import", os.path.join(origin.dir, "dump.rdb"), *at(node))
         for kind in available():
             destination = Source(kind)
-            succeed("export", "--rdb", os.path.join(destination.dir, "dump.rdb"), *at(node))
+            succeed_cleanly("export", "--rdb", os.path.join(destination.dir, "dump.rdb"), *at(node))
             with destination:
                 assert_equal(expected, data_of(destination))
                 node.call("FLUSHALL")
                 node.call("FUNCTION", "FLUSH")
                 with Follower(c, destination.url, *at(node)) as follower:
                     follower.wait_for(destination)
-                    succeed("import", "--cut-over", destination.url, *at(node))
+                    succeed_cleanly("import", "--cut-over", destination.url, *at(node))
             assert_equal(expected, data_of(node))
 
 

@@ -11,7 +11,7 @@ import urllib.request
 from harness import HOLDFASTD, PATIENCE, Cluster, run_tests, wait_for
 from operations import SMALL, cut_journals
 from releases import old_server
-from replies import outcome
+from replies import connect_as, outcome
 
 OLD = ["--requirepass", "old"]
 REVOKED = "the requirepass of this node was revoked"
@@ -19,12 +19,6 @@ REVOKED = "the requirepass of this node was revoked"
 
 def digest(password):
     return hashlib.sha256(password.encode()).hexdigest()
-
-
-def login(node, password):
-    conn = node.conn()
-    assert conn.call("AUTH", password) == "OK"
-    return conn
 
 
 def accepts(node, password):
@@ -57,7 +51,7 @@ def test_a_reset_revokes_on_every_node_and_after_restarts():
     with Cluster(3, room=1) as c:
         one, two, three = c.nodes
         restart(one, *OLD), restart(two, *OLD), restart(three, "--requirepass", "only-three")
-        conn = login(one, "old")
+        conn = connect_as(one, "old")
         assert conn.call("CONFIG", "SET", "cluster-requirepass", "of-all") == "OK"
         wait_for("the three passwords", lambda: conn.call("ACL", "LIST")[0].count(b"#") == 3)
         assert shown(conn) == {digest(p) for p in ("old", "only-three", "of-all")}
@@ -75,8 +69,8 @@ def test_a_reset_revokes_on_every_node_and_after_restarts():
         assert not accepts(late, "never-registered") and accepts(late, "new")
         # A password that is given after the reset is valid.
         assert accepts(restart(three, "--requirepass", "fresh"), "fresh")
-        assert login(two, "new").call("CONFIG", "SET", "requirepass", "old") == "OK" and accepts(two, "old")
-        conn = login(one, "new")
+        assert connect_as(two, "new").call("CONFIG", "SET", "requirepass", "old") == "OK" and accepts(two, "old")
+        conn = connect_as(one, "new")
         wait_for("the new passwords", lambda: conn.call("ACL", "LIST")[0].count(b"#") == 3)
         assert shown(conn) == {digest(p) for p in ("new", "old", "fresh")}
         conn.call("HF.MEMBER", "REMOVE", "3")
@@ -128,7 +122,7 @@ def test_a_password_set_without_a_leader_does_not_undo_a_later_reset():
 
 def test_a_revoked_password_outlasts_many_rotations():
     with Cluster(1, extra=OLD) as c:
-        conn = login(c.nodes[0], "old")
+        conn = connect_as(c.nodes[0], "old")
         for i in range(300):
             conn.send("ACL", "SETUSER", "default", "resetpass", f">new-{i}")
         assert [conn.read() for _ in range(300)] == ["OK"] * 300
@@ -163,7 +157,7 @@ def test_acl_load_revokes_and_acl_save_shows_all_passwords():
             f.write("# nobody yet\n")
         with Cluster(1, extra=[*OLD, "--aclfile", path]) as c:
             node, extra = c.nodes[0], c.nodes[0].extra
-            conn = login(node, "old")
+            conn = connect_as(node, "old")
             wait_for("the warning", lambda: "the ACL file has no users" in node.log_text())
             assert conn.call("CONFIG", "SET", "cluster-requirepass", "of-all") == "OK"
             for text in ("user ann on", "user default on nopass ~* +@all"):  # neither opens the cluster
@@ -172,7 +166,7 @@ def test_acl_load_revokes_and_acl_save_shows_all_passwords():
             with open(path, encoding="ascii") as f:
                 saved = f.read()
             assert digest("old") in saved and digest("of-all") in saved and "nopass" not in saved
-            conn = login(restart(node, *extra), "old")
+            conn = connect_as(restart(node, *extra), "old")
             assert load("user default on >new ~* +@all") == "OK"
             assert not accepts(node, "old") and not accepts(node, "of-all") and shown(conn) == {digest("new")}
             assert "no password would be valid there" in load("user ann on") and accepts(node, "new")
@@ -185,15 +179,15 @@ def test_below_level_5_a_revocation_is_refused():
     c = Cluster(3, extra=OLD)
     c.nodes[2].binary = old_server(4)
     with c:
-        conn = login(c.nodes[0], "old")
+        conn = connect_as(c.nodes[0], "old")
         for rule in ("resetpass", "<old", "reset", "nopass"):
             assert "needs feature level 5" in outcome(conn, "ACL", "SETUSER", "default", rule)
         for rules in ([">other"], ["<other"], [">other"]):
             assert conn.call("ACL", "SETUSER", "default", *rules) == "OK"
         # The old release still returns OK, and the new one applies that entry as the old one does.
-        assert login(c.nodes[2], "old").call("ACL", "SETUSER", "default", "resetpass") == "OK"
+        assert connect_as(c.nodes[2], "old").call("ACL", "SETUSER", "default", "resetpass") == "OK"
         assert accepts(c.nodes[0], "old") and not accepts(c.nodes[0], "other")
-        wait_for("equal states", lambda: len({login(n, "old").call("DEBUG", "DIGEST") for n in c.nodes}) == 1)
+        wait_for("equal states", lambda: len({connect_as(n, "old").call("DEBUG", "DIGEST") for n in c.nodes}) == 1)
         c.nodes[2].stop()
         c.nodes[2].binary = HOLDFASTD
         c.nodes[2].start()
@@ -264,7 +258,7 @@ def test_a_node_that_missed_the_password_changes_nothing():
         assert listener.file.read() == b"", "the subscriber is disconnected"
         assert outcome(conn, "GET", "a").startswith("NOAUTH")
         # The resumed nodes may hold an election that outlasts the short timeout.
-        conn = wait_for("the login", lambda: login(node, "tulip"))
+        conn = wait_for("the login", lambda: connect_as(node, "tulip"))
         assert wait_for("a leader", lambda: [conn.call("GET", "a")]) == [None]
 
 

@@ -7,11 +7,12 @@ import os
 import pathlib
 
 from browser import Page
-from harness import HOLDFASTD, Cluster, ReplyError, at, run_tests, tool, wait_for
+from harness import HOLDFASTD, Cluster, at, run_tests, tool, wait_for
 from hrana_wire import Stream
 from kafka_clients import HEARTBEAT, Login, fetch_values, offsets_of
 from kafka_wire import FETCH, PRODUCE, batch
 from releases import NEW_LEVEL, level, old_server
+from replies import error_of
 
 BULK = b"x" * 20000
 LIMITED = "user app on nopass sanitize-payload request-rate=1000 byte-rate=1048576 ~* resetchannels +@all"
@@ -48,14 +49,6 @@ def text(value):
 
 def users(node):
     return [text(line) for line in node.call("ACL", "LIST")]
-
-
-def refusal(node, *words):
-    try:
-        node.call(*words)
-    except ReplyError as e:
-        return str(e)
-    raise AssertionError(f"{words} was not refused")
 
 
 def lead(c, node):
@@ -158,9 +151,9 @@ def test_limits_are_refused_until_all_members_are_upgraded():
     with c:
         acl.write_text(LIMITED + "\n")
         lead(c, new)
-        assert "needs feature level 6" in refusal(new, "ACL", "SETUSER", "app", "request-rate=0")
+        assert "needs feature level 6" in error_of(new, "ACL", "SETUSER", "app", "request-rate=0")
         lead(c, old)  # which would store the file's text without understanding it
-        assert "needs feature level 6" in refusal(new, "ACL", "LOAD")
+        assert "needs feature level 6" in error_of(new, "ACL", "LOAD")
         assert len(users(old)) == 1
         assert old.stop() == 0
         old.binary = HOLDFASTD

@@ -10,6 +10,7 @@ import sqlite3
 import tiers
 from archives import Directory, moment, start_archive, take_base, wait_archived
 from harness import Cluster, Node, need_crash_points, run_tests, tool, wait_for
+from replies import pipeline
 
 
 def start_restored(store, trial, *options):
@@ -20,10 +21,9 @@ def start_restored(store, trial, *options):
     return node, out
 
 
-def pipeline(node, commands):
+def send_batch(node, commands):
     with contextlib.closing(node.conn()) as conn:
-        conn.raw(b"".join(conn.encode(*words) for words in commands))
-        return [conn.read() for _ in commands]
+        return pipeline(conn, *commands)
 
 
 def work_folders(store):
@@ -35,7 +35,7 @@ def test_a_moment_inside_an_entry():
         node = c.nodes[0]
         start_archive(c, store)
         node.call("SET", "old", 1)
-        pipeline(node, [("SET", "a", 1), ("SET", "b", 2), ("FLUSHALL",), ("SET", "c", 3)])
+        send_batch(node, [("SET", "a", 1), ("SET", "b", 2), ("FLUSHALL",), ("SET", "c", 3)])
         index, position = divmod(node.call("HF.GETV", "c")[1], 1 << 16)
         assert position == 3, "the pipeline is one entry"
         wait_archived(c)
@@ -91,7 +91,7 @@ def test_a_killed_restore_resumes():
         tiers.create(c)
         start_archive(c, store)
         for n in range(12):
-            pipeline(node, [("SET", f"{n}:{i}", "x" * 2000) for i in range(100)])
+            send_batch(node, [("SET", f"{n}:{i}", "x" * 2000) for i in range(100)])
             tiers.produce(node, 3 * n, 3 * n + 3)
         index, digest = wait_archived(c)
         node.stop()

@@ -13,6 +13,7 @@ from harness import HOLDFASTD, Cluster, at, need_crash_points, run_tests, tool, 
 from releases import old_server
 from replies import write_all
 from shards import Sharded
+from tool_runs import succeed
 
 OPTIONS = ["--state-memory", "2mb", "--commit-interval", "50"]
 KEYS = 8000
@@ -52,12 +53,6 @@ def has_runs(node):
     index = int(node.cluster.leader().info()["raft_applied_index"])
     wait_for("a commit", lambda: node.counter("state_durable_index") >= index)
     return node.counter("store_run_bytes") > 0
-
-
-def succeed(*args):
-    code, out, err = tool(*args)
-    assert code == 0, (out, err)
-    return out
 
 
 def table_of(path):

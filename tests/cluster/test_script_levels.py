@@ -4,7 +4,7 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_script_levels.py [part of a te
 import random
 
 from harness import HOLDFASTD, Cluster, run_tests
-from lua_scripts import answer, random_script
+from lua_scripts import random_script, reply_or_error
 from releases import old_server
 
 READ_ONLY = "Attempt to modify a readonly table"
@@ -44,32 +44,32 @@ def check_level_4(c):
     rng = random.Random(5)
     conn = c.nodes[0].conn()
     for script, expected, _ in SCRIPTS:
-        assert expected in str(answer(conn, ("EVAL", script, 0))), script
+        assert expected in str(reply_or_error(conn, ("EVAL", script, 0))), script
     for i, script in enumerate([LAYOUT, *(row[0] for row in SCRIPTS)]):
-        answer(conn, ("EVAL", f"redis.call('SET', KEYS[1], (function() {script} end)())", 1, f"result:{i}"))
+        reply_or_error(conn, ("EVAL", f"redis.call('SET', KEYS[1], (function() {script} end)())", 1, f"result:{i}"))
     assert conn.call("GET", "result:0").startswith(b"table: ")
     for i in range(100):
-        answer(conn, ("EVAL", random_script(rng), 1, "found", i))
+        reply_or_error(conn, ("EVAL", random_script(rng), 1, "found", i))
     assert conn.call("FUNCTION", "LOAD", library("old", "twin", "TWIN", "cut\\0off")) == b"old"
-    assert "not found" in answer(conn, ("FCALL", "Twin", 0))
-    assert "error" in answer(conn, ("FUNCTION", "LOAD", library('"quoted"', "q")))
-    assert "feature level" in answer(conn, ("CONFIG", "SET", "script-memory", "1gb"))
+    assert "not found" in reply_or_error(conn, ("FCALL", "Twin", 0))
+    assert "error" in reply_or_error(conn, ("FUNCTION", "LOAD", library('"quoted"', "q")))
+    assert "feature level" in reply_or_error(conn, ("CONFIG", "SET", "script-memory", "1gb"))
     c.same_digest()
 
 
 def check_functions(conn):
     assert [conn.call("FCALL", name, 0) for name in ("twin", "TWIN", "Twin", "CUT")] == [
         b"twin", b"TWIN", b"TWIN", b"cut\0off"]
-    assert "already exists" in answer(conn, ("FUNCTION", "LOAD", library("new", "tWIN")))
-    assert "already exists" in answer(conn, ("FUNCTION", "LOAD", library("new", "a", "A")))
-    assert "can only contain" in answer(conn, ("FUNCTION", "LOAD", library("new", "a\\0b")))
+    assert "already exists" in reply_or_error(conn, ("FUNCTION", "LOAD", library("new", "tWIN")))
+    assert "already exists" in reply_or_error(conn, ("FUNCTION", "LOAD", library("new", "a", "A")))
+    assert "can only contain" in reply_or_error(conn, ("FUNCTION", "LOAD", library("new", "a\\0b")))
     assert conn.call("FUNCTION", "LOAD", library('"new"', "Mixed")) == b"new"
     assert conn.call("FUNCTION", "LOAD", "REPLACE", library("new", "MIXED")) == b"new"
     assert conn.call("FCALL", "mixed", 0) == b"MIXED"
-    assert "Unknown argument" in answer(conn, ("FUNCTION", "LIST", "WITHCODE", "WITHCODE"))
+    assert "Unknown argument" in reply_or_error(conn, ("FUNCTION", "LIST", "WITHCODE", "WITHCODE"))
     # The library from level 4 cannot be loaded any more, and must survive the rollback.
     listed = conn.call("FUNCTION", "LIST")
-    assert "can only contain" in answer(conn, ("FUNCTION", "RESTORE", conn.call("FUNCTION", "DUMP"), "FLUSH"))
+    assert "can only contain" in reply_or_error(conn, ("FUNCTION", "RESTORE", conn.call("FUNCTION", "DUMP"), "FLUSH"))
     assert conn.call("FUNCTION", "LIST") == listed and conn.call("FCALL", "twin", 0) == b"twin"
 
 
@@ -95,7 +95,7 @@ def test_restore_finds_conflicts_in_any_case():
                 if [f.lower() for f in stored.values()].count(function.lower()) > 1:
                     expected = f"Function {function} already exists"
                     break
-            assert expected in str(answer(conn, ("FUNCTION", "RESTORE", dump, "REPLACE")))
+            assert expected in str(reply_or_error(conn, ("FUNCTION", "RESTORE", dump, "REPLACE")))
 
 
 def test_mixed_cluster_and_upgrade():
@@ -106,7 +106,7 @@ def test_mixed_cluster_and_upgrade():
         upgrade(c.nodes[2])
         conn = c.nodes[0].conn()
         for script, _, expected in SCRIPTS:
-            assert expected in str(answer(conn, ("EVAL", script, 0))), script
+            assert expected in str(reply_or_error(conn, ("EVAL", script, 0))), script
         conn.call("EVAL", f"redis.call('SET', 'layout', (function() {LAYOUT} end)())", 0)
         check_functions(conn)
         c.same_digest()

@@ -14,7 +14,7 @@ import tempfile
 
 import lua_programs
 from harness import HOLDFASTD, Cluster, Skip, run_tests
-from lua_scripts import answer
+from lua_scripts import reply_or_error
 from releases import old_server
 
 SEED = next((int(a.removeprefix("--seed=")) for a in sys.argv if a.startswith("--seed=")), 1)
@@ -151,15 +151,15 @@ def test_node_survives_abandoned_runs_and_lack_of_address_space():
     with Cluster(1) as c:
         node = c.nodes[0]
         conn = node.conn()
-        assert "unknown error (what it had written was undone)" in answer(
+        assert "unknown error (what it had written was undone)" in reply_or_error(
             conn, ("EVAL", "redis.call('SET', 'k', 1) " + HOSTILE[0][0], 0))
         assert conn.call("GET", "k") is None
-        assert "unknown error" in answer(conn, ("FUNCTION", "LOAD", "#!lua name=x\n" + HOSTILE[1][0]))
+        assert "unknown error" in reply_or_error(conn, ("FUNCTION", "LOAD", "#!lua name=x\n" + HOSTILE[1][0]))
         with open(f"/proc/{node.proc.pid}/statm", encoding="ascii") as f:
             used = int(f.read().split()[0]) * resource.getpagesize()
         hard = resource.prlimit(node.proc.pid, resource.RLIMIT_AS)[1]
         before = resource.prlimit(node.proc.pid, resource.RLIMIT_AS, (used + (2 << 30), hard))
-        assert "OOM this node has no address space" in answer(conn, ("EVAL_RO", "return 1", 0))
+        assert "OOM this node has no address space" in reply_or_error(conn, ("EVAL_RO", "return 1", 0))
         resource.prlimit(node.proc.pid, resource.RLIMIT_AS, before)
         assert conn.call("EVAL_RO", "return 1", 0) == 1
 

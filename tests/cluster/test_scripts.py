@@ -8,7 +8,7 @@ import shutil
 import in_tenant
 from harness import Cluster, ReplyError, at, run_tests, tool, wait_for
 from lua_cases import CASES
-from lua_scripts import answer, random_script
+from lua_scripts import random_script, reply_or_error
 from real_redis import redis_server
 
 SEED = int(os.environ.get("HF_TEST_SEED", "1"))
@@ -19,7 +19,7 @@ def test_answers_are_those_of_redis():
     with Cluster(1) as c, redis_server() as redis:
         ours = c.nodes[0].conn()
         for words in CASES:
-            got, expected = answer(ours, words), answer(redis, words)
+            got, expected = reply_or_error(ours, words), reply_or_error(redis, words)
             assert got == expected, f"{words}\n  here     {got}\n  in Redis {expected}"
 
 

@@ -7,15 +7,11 @@ import certificates
 from clusters import add_sentinel_ports, cluster_with_relays
 from harness import Cluster, Conn, Remote, ReplyError, free_ports, run_tests, wait_for
 from releases import old_server
-from replies import answer
-
-
-def fields(flat):
-    return {k.decode(): v.decode() for k, v in zip(flat[::2], flat[1::2])}
+from replies import answer, as_map
 
 
 def other_sentinels(conn):
-    return {int(fields(s)["port"]) for s in conn.call("SENTINEL", "SENTINELS", "mymaster")}
+    return {int(as_map(s)["port"]) for s in conn.call("SENTINEL", "SENTINELS", "mymaster")}
 
 
 def test_the_sentinel_port_is_only_a_sentinel():
@@ -31,13 +27,13 @@ def test_the_sentinel_port_is_only_a_sentinel():
             conn.call("AUTH", "app", "secret")
             hello = conn.call("HELLO", "2")
             assert hello[hello.index(b"mode") + 1] == b"sentinel" and b"role" not in hello
-            assert fields(conn.call("SENTINEL", "MASTERS")[0])["flags"] == "master"
+            assert as_map(conn.call("SENTINEL", "MASTERS")[0])["flags"] == "master"
             assert conn.call("INFO", "replication") == b""
             assert b"\r\nredis_mode:sentinel\r\n" in conn.call("INFO", "server")
             assert f"status=ok,address=127.0.0.1:{leader.port},slaves=2,sentinels=3" in conn.call("INFO").decode()
             assert conn.call("ROLE") == [b"sentinel", [b"mymaster"]]
             assert conn.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster") == [b"127.0.0.1", b"%d" % leader.port]
-            assert ({int(fields(r)["port"]) for r in conn.call("SENTINEL", "REPLICAS", "mymaster")} ==
+            assert ({int(as_map(r)["port"]) for r in conn.call("SENTINEL", "REPLICAS", "mymaster")} ==
                     {n.port for n in c.nodes if n is not leader})
             assert other_sentinels(conn) == set(ports.values()) - {port}
             ordinary = node.conn()

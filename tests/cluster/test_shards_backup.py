@@ -17,17 +17,7 @@ from replies import error_of, pipeline
 from shards import Machines, Sharded
 from tenant_sample import Sample
 from tenants import name_in
-
-
-def succeeds(*args):
-    code, out, errors = tool(*args)
-    assert code == 0, (args, code, out, errors)
-    return out
-
-
-def fails(text, *args):
-    code, out, errors = tool(*args)
-    assert code == 1 and text in errors, (args, code, out, errors)
+from tool_runs import refuse, succeed
 
 
 @functools.cache
@@ -41,7 +31,7 @@ def test_a_copy_of_one_shard_is_refused():
     for node in c.up():
         assert "several shards" in error_of(node.conn(), "HF.BACKUP", "START", "STALE")
         for words in ("backup", "--stale", "--out"), ("export", "--stale", "--rdb"), ("export", "--out"):
-            fails("several shards", *words, out, *at(node))
+            refuse("several shards", *words, out, *at(node))
     assert not [name for name in os.listdir(c.dir) if name.startswith("refused")]
 
 
@@ -52,11 +42,11 @@ def test_keys_are_imported():
     with Cluster(1) as old:
         source = old.leader().conn()
         pipeline(source, *(("SET", f"small{i}", i) for i in range(300)), *(("RPUSH", k, *range(9000)) for k in large))
-        succeeds("backup", "--out", saved, *at(old.leader()))
-        succeeds("export", saved, "--rdb", rdb)
+        succeed("backup", "--out", saved, *at(old.leader()))
+        succeed("export", saved, "--rdb", rdb)
     for path, node in zip((saved, rdb), c.up()):
         c.call("FLUSHALL")
-        succeeds("import", path, *at(node))
+        succeed("import", path, *at(node))
         assert c.call("DBSIZE") == 304 and c.call("GET", "small299") == b"299"
         assert [(c.call("LLEN", key), c.call("TTL", key)) for key in large] == [(9000, -1)] * 4
     c.call("FLUSHALL")
@@ -76,10 +66,10 @@ def test_an_append_only_file_is_imported():
     c.call("SET", kept, 1)
     c.call("SET", b, "replaced")
     aof.write_bytes(b"".join(encode(*words) for words in [*commands, ("INCR", b)]))
-    fails("cannot apply INCR", "import", str(aof), "--tmp", str(tmp), *at(c.nodes[0]))
+    refuse("cannot apply INCR", "import", str(aof), "--tmp", str(tmp), *at(c.nodes[0]))
     assert c.call("DBSIZE") == 2 and c.call("GET", b) == b"replaced"
     aof.write_bytes(b"".join(encode(*words) for words in commands))
-    succeeds("import", str(aof), "--tmp", str(tmp), *at(c.nodes[0]))
+    succeed("import", str(aof), "--tmp", str(tmp), *at(c.nodes[0]))
     assert (c.call("DBSIZE"), c.call("LLEN", b), c.call("GET", kept)) == (303, 9000, b"1")
     assert (c.call("GET", a), c.call("PEXPIRETIME", a)) == (b"3001", now_ms + 3600_000)
     assert c.call("FCALL", "seven", 1, b) == 7
@@ -93,18 +83,18 @@ def test_an_sql_database_is_imported_and_exported():
     with contextlib.closing(sqlite3.connect(source)) as db:
         db.executescript("CREATE TABLE t (n); INSERT INTO t VALUES (17)")
     c.call("SQL.DATABASE", "CREATE", name)
-    succeeds("import", source, "--sql-database", name, *at(c.nodes[0]))
-    succeeds("export", "--sqlite", copy, "--sql-database", name, *at(c.nodes[0]))
+    succeed("import", source, "--sql-database", name, *at(c.nodes[0]))
+    succeed("export", "--sqlite", copy, "--sql-database", name, *at(c.nodes[0]))
     with contextlib.closing(sqlite3.connect(copy)) as db:
         assert db.execute("SELECT n FROM t").fetchall() == [(17,)]
     other, empty = c.key_in(0, "tenant"), c.key_in(1, "empty")
-    fails("more than --max-bytes", "database", "create", other, "--from", name, "--max-bytes", 4096, *at(c.nodes[0]))
-    fails("absent", "database", "create", other, "--from", "absent", *at(c.nodes[0]))
-    succeeds("database", "create", other, "--from", name, *at(c.nodes[0]))
-    assert succeeds("sql", "--sql-database", other, "SELECT n FROM t", *at(c.nodes[1])).split() == ["17"]
-    fails("exists", "database", "create", other, "--from", name, *at(c.nodes[0]))
+    refuse("more than --max-bytes", "database", "create", other, "--from", name, "--max-bytes", 4096, *at(c.nodes[0]))
+    refuse("absent", "database", "create", other, "--from", "absent", *at(c.nodes[0]))
+    succeed("database", "create", other, "--from", name, *at(c.nodes[0]))
+    assert succeed("sql", "--sql-database", other, "SELECT n FROM t", *at(c.nodes[1])).split() == ["17"]
+    refuse("exists", "database", "create", other, "--from", name, *at(c.nodes[0]))
     c.call("SQL.DATABASE", "CREATE", empty)
-    succeeds("database", "create", "empty-too", "--from", empty, *at(c.nodes[0]))
+    succeed("database", "create", "empty-too", "--from", empty, *at(c.nodes[0]))
 
 
 def test_a_repaired_node_rejoins_its_shard():
@@ -113,7 +103,7 @@ def test_a_repaired_node_rejoins_its_shard():
     c.call("SET", key, 1)
     c.assign([learner], 1)
     learner.kill()
-    succeeds("repair", "--dir", learner.dir, "--from-peers", "--yes")
+    succeed("repair", "--dir", learner.dir, "--from-peers", "--yes")
     learner.start().wait_ready()
     assert learner.info("shards")["shard"] == "1" and learner.call("GET", key) == b"1"
 
@@ -127,7 +117,7 @@ def count_in_turn(node, keys, stop):
 
 
 def saved_number(path, key):
-    return int(succeeds("sql", path, "--raw", f"SELECT value FROM strings WHERE key = '{key}'").split()[-1])
+    return int(succeed("sql", path, "--raw", f"SELECT value FROM strings WHERE key = '{key}'").split()[-1])
 
 
 @functools.cache
@@ -146,7 +136,7 @@ def backups():
             for i in range(3):
                 before = int(wait_for("a write", lambda: c.call("GET", c.counters[1])))
                 path = os.path.join(c.dir, f"backup{i}")
-                assert len(json.loads(succeeds("backup", "--out", path, "--json", *at(c.nodes[i % 2])))["shards"]) == 2
+                assert len(json.loads(succeed("backup", "--out", path, "--json", *at(c.nodes[i % 2])))["shards"]) == 2
                 made.append((path, before))
         finally:
             stop.set()
@@ -158,10 +148,10 @@ def test_a_backup_is_one_instant():
     c = two_shards()
     for path, before in backups():
         assert sorted(os.listdir(path)) == ["manifest", "shard-0.zst", "shard-1.zst"]
-        assert "is sound" in succeeds("backup", "verify", path)
+        assert "is sound" in succeed("backup", "verify", path)
         first, second = (saved_number(f"{path}/shard-{shard}.zst", key) for shard, key in enumerate(c.counters))
         assert before <= second <= first <= second + 1, (before, first, second)
-    fails("backup0", "backup", "--out", backups()[0][0], "--force", *at(c.nodes[0]))
+    refuse("backup0", "backup", "--out", backups()[0][0], "--force", *at(c.nodes[0]))
 
 
 def test_all_shards_are_exported():
@@ -170,10 +160,10 @@ def test_all_shards_are_exported():
     os.mkdir(folder)
     with Cluster(1) as single:
         for name, words in ("saved", [path]), ("running", at(c.nodes[1])):
-            result = json.loads(succeeds("export", *words, "--rdb", f"{folder}/{name}", "--json"))
+            result = json.loads(succeed("export", *words, "--rdb", f"{folder}/{name}", "--json"))
             assert (result["keys"], result["losses"]["leases"]) == (c.call("DBSIZE"), 1), result
             single.leader().call("FLUSHALL")
-            succeeds("import", f"{folder}/{name}", *at(single.leader()))
+            succeed("import", f"{folder}/{name}", *at(single.leader()))
             assert [int(single.leader().call("GET", key)) for key in c.counters] == [
                 saved_number(f"{path}/shard-{shard}.zst", key) if name == "saved" else int(c.call("GET", key))
                 for shard, key in enumerate(c.counters)]
@@ -184,7 +174,7 @@ def test_a_backup_is_restored_on_one_machine():
     old, (path, _) = two_shards(), backups()[-1]
     c = Machines(1, processes=3)
     machine = c.machines[0]
-    succeeds("restore", path, "--dir", machine.dir, "--name", "a", "--peer-address", f"127.0.0.1:{machine.peer_port}")
+    succeed("restore", path, "--dir", machine.dir, "--name", "a", "--peer-address", f"127.0.0.1:{machine.peer_port}")
     with c:
         c.settle_shards(2)
         assert [[row["name"] for row in shard["nodes"]] for shard in c.listing()["shards"]] == [["a"], ["a-1"]]
@@ -196,8 +186,8 @@ def test_a_backup_is_restored_on_one_machine():
         c.split(parent=1)
         for sample in old.samples:
             sample.check_writable(c.nodes[2])
-        succeeds("backup", "--out", os.path.join(c.dir, "again"), *at(c.nodes[2]))
-        succeeds("backup", "verify", os.path.join(c.dir, "again"))
+        succeed("backup", "--out", os.path.join(c.dir, "again"), *at(c.nodes[2]))
+        succeed("backup", "verify", os.path.join(c.dir, "again"))
 
 
 def test_a_backup_is_divided_among_machines():
@@ -205,8 +195,8 @@ def test_a_backup_is_divided_among_machines():
     c = Machines(1, processes=1, room=2, extra=["--no-leader-timeout", "300"])
 
     def restore(machine, shards, *words):
-        return succeeds("restore", path, "--only", shards, "--dir", machine.dir, "--name", machine.name,
-                        "--peer-address", f"127.0.0.1:{machine.peer_port}", *words)
+        return succeed("restore", path, "--only", shards, "--dir", machine.dir, "--name", machine.name,
+                       "--peer-address", f"127.0.0.1:{machine.peer_port}", *words)
 
     first, key = c.machines[0], old.counters[1]
     os.makedirs(os.path.join(first.dir, "restore.db", "node-0"))  # as after a kill
@@ -256,11 +246,11 @@ def test_files_that_do_not_belong_together_are_refused():
             pathlib.Path(mixed, name).write_bytes(source)
         elif source:
             shutil.copy(source, f"{mixed}/{name}")
-        fails(text, "backup", "verify", mixed)
-        fails(text, "restore", mixed, "--dir", target)
+        refuse(text, "backup", "verify", mixed)
+        refuse(text, "restore", mixed, "--dir", target)
         assert not os.path.exists(target)
-    fails("only shard 1", "restore", f"{first}/shard-1.zst", "--dir", target)
-    fails("not empty", "restore", first, "--dir", mixed)
+    refuse("only shard 1", "restore", f"{first}/shard-1.zst", "--dir", target)
+    refuse("not empty", "restore", first, "--dir", mixed)
 
 
 def test_a_node_keeps_only_the_point_for_which_it_is_prepared():
@@ -280,7 +270,7 @@ def test_a_backup_needs_all_shards():
     c = two_shards()
     path = os.path.join(c.dir, "partial")
     c.nodes[1].kill()
-    fails("shard 1 is unreachable", "backup", "--out", path, *at(c.nodes[0]))
+    refuse("shard 1 is unreachable", "backup", "--out", path, *at(c.nodes[0]))
     assert not os.path.exists(path)
     assert "shard 1 is unreachable" in error_of(c.nodes[0].conn(), "HF.BACKUP", "POINT", "MAKE", 19)
     c.nodes[1].start().wait_ready()
@@ -292,11 +282,11 @@ def check_partial_backup(c, dead):
     path, out, stop = os.path.join(c.dir, f"without{dead}"), os.path.join(c.dir, f"out{dead}"), threading.Event()
     pipeline(node.conn(), *(("SET", key, 1) for key in keys))
     c.nodes[dead].kill()
-    fails("--partial", "backup", "--out", path, *at(node))
+    refuse("--partial", "backup", "--out", path, *at(node))
     with concurrent.futures.ThreadPoolExecutor() as pool:
         writer = pool.submit(count_in_turn, node, keys, stop)
         try:
-            result = json.loads(succeeds("backup", "--partial", "--out", path, "--json", *at(node)))
+            result = json.loads(succeed("backup", "--partial", "--out", path, "--json", *at(node)))
         finally:
             stop.set()
         writer.result()
@@ -309,11 +299,11 @@ def check_partial_backup(c, dead):
     mark = f"partial backup, without shard {dead}"
     for words in [("backup", "verify", path), ("restore", path, "--dir", out), ("export", path, "--rdb", out),
                   ("import", path, *at(node)), ("import", path, "--shard", dead, *at(node))]:
-        fails(mark, *words)
-    assert not os.path.exists(out) and mark in succeeds("backup", "verify", "--partial", path)
-    assert json.loads(succeeds("export", path, "--shard", shards[1], "--rdb", out, "--json"))["keys"] == 1
+        refuse(mark, *words)
+    assert not os.path.exists(out) and mark in succeed("backup", "verify", "--partial", path)
+    assert json.loads(succeed("export", path, "--shard", shards[1], "--rdb", out, "--json"))["keys"] == 1
     node.call("DEL", keys[1])
-    succeeds("import", path, "--shard", shards[1], *at(node))
+    succeed("import", path, "--shard", shards[1], *at(node))
     assert int(node.call("GET", keys[1])) == second
 
 
@@ -323,18 +313,18 @@ def test_a_partial_backup_is_one_instant_and_never_counts_as_whole():
         sample, untouched = (Sample(c.nodes[0], name_in(c, 2, prefix)) for prefix in "tu")
         for dead in 1, 0:
             check_partial_backup(c, dead)
-        assert not json.loads(succeeds("backup", "--partial", "--out", whole, "--json", *at(c.nodes[0])))["partial"]
-        assert "is sound" in succeeds("backup", "verify", whole) and c.nodes[2].counter("backup_last_seconds") > 0
+        assert not json.loads(succeed("backup", "--partial", "--out", whole, "--json", *at(c.nodes[0])))["partial"]
+        assert "is sound" in succeed("backup", "verify", whole) and c.nodes[2].counter("backup_last_seconds") > 0
         lost, saved = c.nodes[2], os.path.join(c.dir, "without0")
-        assert succeeds("sql", saved, "--shard", 2, "--tenant", sample.name, "--tmp", c.dir,
-                        "SELECT count(*) FROM steps") == "2\n"
-        succeeds("tenant", "import", sample.name, saved, "--shard", 2, "--yes", *at(c.nodes[0]))
+        assert succeed("sql", saved, "--shard", 2, "--tenant", sample.name, "--tmp", c.dir,
+                       "SELECT count(*) FROM steps") == "2\n"
+        succeed("tenant", "import", sample.name, saved, "--shard", 2, "--yes", *at(c.nodes[0]))
         sample.check(lost)
         lost.call("DEL", c.counters[2])
         lost.kill()
         shutil.rmtree(lost.dir)
-        succeeds("recover", "--shard", 2, "--from", saved, "--dir", lost.dir, "--name", lost.name, "--yes",
-                 "--peer-address", f"127.0.0.1:{lost.peer_port}", *at(c.nodes[0]))
+        succeed("recover", "--shard", 2, "--from", saved, "--dir", lost.dir, "--name", lost.name, "--yes",
+                "--peer-address", f"127.0.0.1:{lost.peer_port}", *at(c.nodes[0]))
         lost.start().wait_ready()
         assert int(wait_for("its slots", lambda: lost.call("GET", c.counters[2]))) == saved_number(
             f"{saved}/shard-2.zst", c.counters[2])
@@ -347,14 +337,14 @@ def test_one_shard_with_a_map_is_restored_and_recovered():
         c.assign([learner], 0)
         c.retry("HF.SHARD", "PREFER", 0, "a")
         pipeline(first.conn(), *(("SET", f"key{i}", i) for i in range(20)))
-        succeeds("backup", "--out", saved, *at(first))
+        succeed("backup", "--out", saved, *at(first))
         learner.kill()
         first.kill()
         c.forget(learner)
         first.is_alone = True
         for words in ("recover", "--yes"), ("restore", saved, "--name", "a"):
             first.dir += "" if words[0] == "recover" else "-restored"
-            succeeds(*words, "--dir", first.dir, "--peer-address", f"127.0.0.1:{first.peer_port}")
+            succeed(*words, "--dir", first.dir, "--peer-address", f"127.0.0.1:{first.peer_port}")
             first.start().wait_ready()
             wait_for("the new map", lambda: [row["name"] for row in c.listing()["shards"][0]["nodes"]] == ["a"])
             child = c.add_idle("c")

@@ -6,10 +6,10 @@ import json
 import os
 import time
 
-from harness import SUITE, Conn, ReplyError, at, run_tests, tool, wait_for
+from harness import SUITE, Conn, at, run_tests, tool, wait_for
 from kafka_clients import ALTER, DELETE, TOPIC, Login, create, new
 from kafka_wire import Kafka
-from replies import as_map, error_of, pipeline
+from replies import as_map, error_of, error_raised_by, pipeline
 from shards import Sharded, decoded
 
 LIBRARY = "#!lua name=lib\nredis.register_function('get', function(keys) return redis.call('GET', keys[1]) end)"
@@ -53,14 +53,6 @@ def call_as(node, user, password, *words):
         return conn.call(*words)
 
 
-def fails(function, *args):
-    try:
-        reply = function(*args)
-    except ReplyError as e:
-        return str(e)
-    raise AssertionError(f"{args} returned {reply!r}")
-
-
 def info_of(node, kind, *words):
     reply = decoded(node.call(kind, "INFO", *words))
     return reply and dict(zip(reply[::2], reply[1::2]))
@@ -87,7 +79,7 @@ def test_a_permission_is_revoked_everywhere_before_the_reply(c):
             c.of[i % 3].call("ACL", "SETUSER", "app", "+set")
             assert all(conn.call("SET", key, 1) for conn, key in zip(conns, c.keys))
     c.of[1].call("ACL", "DELUSER", "app")
-    assert all(fails(call_as, node, "app", "p", "PING").startswith("WRONGPASS") for node in c.of)
+    assert all(error_raised_by(call_as, node, "app", "p", "PING").startswith("WRONGPASS") for node in c.of)
 
 
 @shared
@@ -124,7 +116,7 @@ def test_the_password_of_a_node_is_revoked_through_another_shard(c):
     assert c.of[2].call("PING", password="local")
     wait_for("the registration", lambda: b"#" in c.of[1].call("ACL", "LIST")[0])
     c.of[1].call("ACL", "SETUSER", "default", "resetpass", ">new")
-    assert fails(call_as, c.of[2], "default", "local", "PING").startswith("WRONGPASS")
+    assert error_raised_by(call_as, c.of[2], "default", "local", "PING").startswith("WRONGPASS")
     c.of[2].call("CONFIG", "SET", "requirepass", "second", password="new")  # its indexes differ from those of shard 0
     assert c.of[2].call("PING", password="second")
     c.of[2].call("CONFIG", "SET", "requirepass", "", password="new")
@@ -154,7 +146,7 @@ def test_a_cluster_client_deletes_a_library_on_every_master(c):
         with contextlib.closing(Conn(node.cluster_port)) as conn:
             assert conn.call("FUNCTION", "DELETE", "lib") == "OK"
             assert conn.call("FUNCTION", "LIST") == []
-            assert fails(conn.call, "FUNCTION", "DELETE").startswith("ERR wrong number")
+            assert error_of(conn, "FUNCTION", "DELETE").startswith("ERR wrong number")
         assert error_of(node, "FUNCTION", "DELETE", "lib") == "ERR Library not found"
 
 

@@ -5,7 +5,8 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_shards_limits.py [part of a te
 import contextlib
 import functools
 
-from harness import SUITE, ReplyError, run_tests, wait_for
+from harness import SUITE, run_tests, wait_for
+from replies import error_if_any
 from shards import Sharded, decoded, partition_slot
 
 KB = 1000
@@ -31,14 +32,6 @@ def produce(shard, topic, size):
     return node_of(shard).call("HF.PRODUCE", topic, "PARTITION", partition_in(shard, topic), "VALUE", "x" * size)
 
 
-def refusal(action, *args):
-    try:
-        action(*args)
-    except ReplyError as e:
-        return str(e)
-    return ""
-
-
 def space(node, *login):
     conn = node.conn()
     conn.call("HELLO", 3, *login)
@@ -54,7 +47,8 @@ def fill(shard, name, n, *options):
     """Writes n keys of 10 KB, and returns the first error."""
     conn = node_of(shard).conn()
     with contextlib.closing(conn):
-        errors = (refusal(conn.call, "SET", f"{{{'ba'[shard]}}}{name}{i}", "x" * 10 * KB, *options) for i in range(n))
+        errors = (error_if_any(conn.call, "SET", f"{{{'ba'[shard]}}}{name}{i}", "x" * 10 * KB, *options)
+                  for i in range(n))
         return next(filter(None, errors), "")
 
 
@@ -98,17 +92,18 @@ def test_the_size_of_a_topic_is_that_of_all_its_partitions():
         produce(shard, "spread", 60 * KB)
     for shard in range(2):
         wait_for("the sum", lambda shard=shard: limited_bytes(shard, "topic-max-bytes") > 120 * KB)
-        assert refusal(produce, shard, "spread", 1).startswith("NOSPACE topic 'spread' has reached topic-max-bytes")
+        assert error_if_any(produce, shard, "spread", 1).startswith(
+            "NOSPACE topic 'spread' has reached topic-max-bytes")
         produce(shard, "other", 1)
 
     node_of(1).stop()
-    assert refusal(produce, 0, "spread", 1).startswith("NOSPACE"), "a shard that is down must still count"
+    assert error_if_any(produce, 0, "spread", 1).startswith("NOSPACE"), "a shard that is down must still count"
     wait_for("the warning", lambda: any("shard 1 is unreachable" in r for r in space(node_of(0))["refusals"]))
     node_of(1).start()
-    wait_for("a new leader to learn the sum", lambda: refusal(produce, 1, "spread", 1).startswith("NOSPACE"))
+    wait_for("a new leader to learn the sum", lambda: error_if_any(produce, 1, "spread", 1).startswith("NOSPACE"))
 
     c.call("HF.TOPIC", "TRIM", "spread", partition_in(0, "spread"), "END")
-    wait_for("room in the other shard", lambda: not refusal(produce, 1, "spread", 1))
+    wait_for("room in the other shard", lambda: not error_if_any(produce, 1, "spread", 1))
     c.call("CONFIG", "SET", "topic-max-bytes", 0)
 
 
@@ -118,7 +113,7 @@ def test_the_total_covers_the_topics_of_all_shards():
     produce(0, "other", 60 * KB)
     for shard in range(2):
         wait_for("the sum", lambda shard=shard: limited_bytes(shard, "topic-total-max-bytes") > 120 * KB)
-        assert "topic-total-max-bytes" in refusal(produce, shard, "other", 1)
+        assert "topic-total-max-bytes" in error_if_any(produce, shard, "other", 1)
     assert sum("topic-total-max-bytes" in r for r in space(node_of(1))["refusals"]) == 1
     c.call("CONFIG", "SET", "topic-total-max-bytes", 0)
     produce(0, "spread", 30 * KB)
@@ -137,10 +132,10 @@ def test_the_tables_of_all_shards_share_their_limit():
         c.call("SQL.EXEC", "DATABASE", name, "CREATE TABLE t(v)")
     insert(0, 600 * KB)
     wait_for("the sum", lambda: limited_bytes(1, "sql-max-bytes") > 600 * KB)
-    assert "sql-max-bytes" in refusal(insert, 1, 600 * KB)
+    assert "sql-max-bytes" in error_if_any(insert, 1, 600 * KB)
     insert(1, 100 * KB)
     c.call("SQL.DATABASE", "DROP", names[0])
-    wait_for("room in the other shard", lambda: not refusal(insert, 1, 600 * KB))
+    wait_for("room in the other shard", lambda: not error_if_any(insert, 1, 600 * KB))
     c.call("CONFIG", "SET", "sql-max-bytes", 0)
 
 

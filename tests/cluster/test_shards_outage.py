@@ -16,7 +16,7 @@ TIMES = ["--no-leader-timeout", f"{TIMEOUT_S}000", "--no-leader-disconnect", str
 PROBES = ("/readyz?", "/readyz?ignore-disk&", "/readyz?voter&", "/readyz?voter&idle&")
 
 
-def outcome(conn, *command):
+def status_of(conn, *command):
     try:
         conn.call(*command)
     except ReplyError as e:
@@ -36,7 +36,7 @@ def assert_no_wait(what, attempt):
 def assert_refused_at_once(conn, *commands):
     for command in commands:
         def attempt():
-            assert outcome(conn, *command) == "NOLEADER", command
+            assert status_of(conn, *command) == "NOLEADER", command
         assert_no_wait(command, attempt)
 
 
@@ -63,7 +63,7 @@ def check_a_frozen_shard(c):
     tenant.call("AUTH", "shop", "any")
     for node in c.second:
         node.pause()
-    assert outcome(conn, "SET", c.keys[1], "v") in ("UNKNOWN", "NOLEADER")
+    assert status_of(conn, "SET", c.keys[1], "v") in ("UNKNOWN", "NOLEADER")
     assert_refused_at_once(conn, ("SET", c.keys[1], "v"), ("HF.PRODUCE", "t1", "VALUE", "v"))
     assert_refused_at_once(tenant, ("HF.LEASE", "REVOKE", lease))
 
@@ -101,14 +101,14 @@ def check_the_loss_of_shard_0(c):
 
     def is_dismissed():
         try:
-            return outcome(only_dead, "GET", dead) != "NOLEADER"
+            return status_of(only_dead, "GET", dead) != "NOLEADER"
         except OSError:
             return True
     wait_for("no-leader-disconnect", is_dismissed, every=0.2)
     assert not is_closed(shared, 2)  # idle connections are examined once a second
-    assert outcome(shared, "GET", dead) == "NOLEADER" and shared.call("GET", healthy) == b"v"
+    assert status_of(shared, "GET", dead) == "NOLEADER" and shared.call("GET", healthy) == b"v"
     shared.call("HF.PRODUCE", "t1", "VALUE", "v")
-    assert outcome(shared, "HF.PRODUCE", "absent", "VALUE", "v") == "NOTOPIC"
+    assert status_of(shared, "HF.PRODUCE", "absent", "VALUE", "v") == "NOTOPIC"
     assert shared.call("EVAL", "return 7", 0) == 7
     shared.call("PUBLISH", "news", "still here")
     assert subscriber.read() == [b"message", b"news", b"still here"]

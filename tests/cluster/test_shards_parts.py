@@ -10,22 +10,14 @@ import pathlib
 import re
 import threading
 
-from harness import Conn, ReplyError, run_tests, wait_for
+from harness import Conn, run_tests, wait_for
+from replies import outcome, outcomes
 from shards import Sharded, slot_of
 
 # One tag of each shard after the second split.
 TAGS = [next(f"{{t{i}}}" for i in itertools.count() if first <= slot_of(f"t{i}") <= last)
         for first, last in ((1, 8191), (8192, 12287), (12288, 16383))]
 NUMBERS = itertools.count()
-
-
-def pipeline(conn, *commands):
-    conn.raw(b"".join(conn.encode(*command) for command in commands))
-    return [str(r) if isinstance(r, ReplyError) else r for r in (conn.read() for _ in commands)]
-
-
-def ask(conn, *words):
-    return pipeline(conn, words)[0]
 
 
 def connect(shard, *rules):
@@ -57,7 +49,7 @@ def write_in_parts(stop):
     """Any error, loss, repetition or change of order fails it."""
     conn, keys = connect(0), [f"load{i}" for i in range(20)]
     while not stop.wait(0.02):
-        assert pipeline(conn, mset(keys, 1), *(["INCR", key] for key in keys), ["MGET", *keys], ["DEL", *keys],
+        assert outcomes(conn, mset(keys, 1), *(["INCR", key] for key in keys), ["MGET", *keys], ["DEL", *keys],
                         ["EXISTS", *keys]) == ["OK", *[2] * 20, [b"2"] * 20, 20, 0]
 
 
@@ -83,10 +75,10 @@ def test_parts_are_merged_and_batched():
     conn, keys = connect(1), [b"many%d" % i for i in range(10000)]
     conn.call("SELECT", 3)
     before = entries(0)
-    assert pipeline(conn, mset(keys), ["MGET", "absent", *keys, keys[0]]) == ["OK", [None, *keys, keys[0]]]
+    assert outcomes(conn, mset(keys), ["MGET", "absent", *keys, keys[0]]) == ["OK", [None, *keys, keys[0]]]
     assert entries(0) - before < 1000
     assert connect(1).call("EXISTS", *keys[:9]) == 0
-    assert pipeline(conn, ["MSET", "a", 1, "b", 2, "a", 3], ["LPUSH", "c", 1], ["MGET", "a", "b", "c"],
+    assert outcomes(conn, ["MSET", "a", 1, "b", 2, "a", 3], ["LPUSH", "c", 1], ["MGET", "a", "b", "c"],
                     ["EXISTS", "a", "b", "a", "d"], ["TOUCH", "a", "b", "d"], ["UNLINK", "a", "b", "a"],
                     ["DEL", *keys]) == ["OK", 1, [b"3", b"2", None], 3, 2, 2, len(keys)]
     for n in (3, 5000):  # the client leaves after or before the last part has started
@@ -99,15 +91,15 @@ def test_parts_are_refused_as_a_whole():
     session = conn.call("HF.SESSION", "OPEN")
     for words in (["MSETNX", *mset(keys)[1:]], ["RENAME", *keys[:2]], ["SUNIONSTORE", *keys],
                   ["HF.ONCE", session, 1, *mset(keys)], ["EVAL", "redis.call('DEL', unpack(KEYS))", 3, *keys]):
-        assert ask(conn, *words).startswith("CROSSSLOT"), words
-    assert pipeline(conn, ["MULTI"], mset(keys), ["EXEC"])[1].startswith("CROSSSLOT")
+        assert outcome(conn, *words).startswith("CROSSSLOT"), words
+    assert outcomes(conn, ["MULTI"], mset(keys), ["EXEC"])[1].startswith("CROSSSLOT")
     with contextlib.closing(Conn(c.nodes[0].cluster_port)) as direct:
-        assert ask(direct, *mset(keys)).startswith("CROSSSLOT")
-    assert ask(conn, *mset(keys)[:-1]).startswith("ERR wrong number")
+        assert outcome(direct, *mset(keys)).startswith("CROSSSLOT")
+    assert outcome(conn, *mset(keys)[:-1]).startswith("ERR wrong number")
     tenant = connect(2, f"~{TAGS[0]}*", f"~{TAGS[1]}*", "+@all")
-    assert ask(tenant, *mset(keys)).startswith("NOPERM")
+    assert outcome(tenant, *mset(keys)).startswith("NOPERM")
     conn.call("CONFIG", "SET", "cross-slot", "refuse")
-    assert ask(conn, *mset(keys)).startswith("CROSSSLOT")
+    assert outcome(conn, *mset(keys)).startswith("CROSSSLOT")
     conn.call("CONFIG", "SET", "cross-slot", "parts")
     assert conn.call("EXISTS", *keys) == 0
     assert tenant.call(*mset(keys[:2])) == "OK"
@@ -116,7 +108,7 @@ def test_parts_are_refused_as_a_whole():
 def test_the_merged_reply_is_limited():
     conn, keys = connect(0), [tag + "large" for tag in TAGS]
     conn.call(*mset(keys, "x" * 500000))
-    assert ask(conn, "MGET", *keys * 4).startswith("ERR the reply is longer")
+    assert outcome(conn, "MGET", *keys * 4).startswith("ERR the reply is longer")
     assert conn.call("DEL", *keys) == 3
 
 
@@ -125,7 +117,7 @@ def test_evalsha_follows_eval():
     session = conn.call("HF.SESSION", "OPEN")
     for here, there in itertools.permutations(range(3), 2):
         text, sha, keys = new_script()
-        assert pipeline(conn, ["MULTI"], ["EVAL", text, 1, keys[here]], ["EXEC"], ["MULTI"],
+        assert outcomes(conn, ["MULTI"], ["EVAL", text, 1, keys[here]], ["EXEC"], ["MULTI"],
                         ["EVALSHA", sha.upper(), 1, keys[there]], ["INCR", keys[there]], ["EXEC"])[-1] == [1, 2]
     text, sha, keys = new_script()
     conn.call("EVAL", text, 1, keys[0])
@@ -142,31 +134,31 @@ def test_a_copied_script_runs_as_its_caller():
     text, sha, keys = new_script()
     c.nodes[0].call("EVAL", text, 1, keys[0])
     assert connect(0, f"~{TAGS[1]}*", "+evalsha", "+incr").call("EVALSHA", sha, 1, keys[1]) == 1
-    assert "permission" in ask(connect(0, "~*", "+evalsha"), "EVALSHA", sha, 1, keys[2])
+    assert "permission" in outcome(connect(0, "~*", "+evalsha"), "EVALSHA", sha, 1, keys[2])
 
 
 def test_flushed_and_invalid_scripts_are_not_copied():
     conn = connect(1)
     for flusher in (conn, connect(2)):
         text, sha, keys = new_script()
-        assert pipeline(conn, ["EVAL", text, 1, keys[0]], ["EVALSHA", sha, 1, keys[1]]) == [1, 1]
+        assert outcomes(conn, ["EVAL", text, 1, keys[0]], ["EVALSHA", sha, 1, keys[1]]) == [1, 1]
         flusher.call("SCRIPT", "FLUSH")
-        assert all(ask(conn, "EVALSHA", sha, 1, key).startswith("NOSCRIPT") for key in keys)
+        assert all(outcome(conn, "EVALSHA", sha, 1, key).startswith("NOSCRIPT") for key in keys)
         assert conn.call("SCRIPT", "EXISTS", sha) == [0]
-        assert pipeline(conn, ["EVAL", text, 1, keys[0]], ["EVALSHA", sha, 1, keys[1]]) == [2, 2]
+        assert outcomes(conn, ["EVAL", text, 1, keys[0]], ["EVALSHA", sha, 1, keys[1]]) == [2, 2]
     text, sha, keys = new_script("return (")
-    assert pipeline(conn, ["EVAL", text, 1, keys[0]], ["EVALSHA", sha, 1, keys[1]])[1].startswith("NOSCRIPT")
+    assert outcomes(conn, ["EVAL", text, 1, keys[0]], ["EVALSHA", sha, 1, keys[1]])[1].startswith("NOSCRIPT")
 
 
 def test_evicted_scripts():
     conn = connect(0)
     text, sha, keys = new_script()
     for n in (1, 2):  # from the cache of a shard
-        assert pipeline(conn, ["EVAL", text, 1, keys[0]], ["EVALSHA", sha, 1, keys[1]]) == [n, n]
-        pipeline(conn, *(["EVAL", new_script()[0], 1, TAGS[1]] for _ in range(500)))
+        assert outcomes(conn, ["EVAL", text, 1, keys[0]], ["EVALSHA", sha, 1, keys[1]]) == [n, n]
+        outcomes(conn, *(["EVAL", new_script()[0], 1, TAGS[1]] for _ in range(500)))
     large = [new_script("return 1 --" + "x" * 900000) for _ in range(20)]
     for other, _, _ in large:  # from the node's texts. No shard receives these
-        assert ask(conn, "EVAL", other, 3, *keys).startswith("CROSSSLOT")
+        assert outcome(conn, "EVAL", other, 3, *keys).startswith("CROSSSLOT")
     assert conn.call("SCRIPT", "EXISTS", large[0][1], large[-1][1]) == [0, 1]
     assert conn.call("EVALSHA", sha, 1, keys[2]) == 1
 
@@ -183,7 +175,7 @@ def test_use_renews_a_session():
     def use():
         for session, tag in zip(used, TAGS):
             for foreign in (idle, session):
-                assert ask(stranger, "HF.ONCE", foreign, 1, "INCR", tag + "once").startswith("NOPERM")
+                assert outcome(stranger, "HF.ONCE", foreign, 1, "INCR", tag + "once").startswith("NOPERM")
             assert owner.call("HF.ONCE", session, 1, "INCR", tag + "once") == 1
         return all(map(is_renewed, used))
 
@@ -196,7 +188,7 @@ def test_pipelined_renewals_share_entries():
         lease, session = conn.call("HF.LEASE", "GRANT", 600000), conn.call("HF.SESSION", "OPEN", 500000)
         before = entries(0)
         renewals = [["HF.LEASE", "KEEPALIVE", lease], ["HF.SESSION", "KEEPALIVE", session]]
-        assert pipeline(conn, *renewals * 1000) == [600000, 500000] * 1000
+        assert outcomes(conn, *renewals * 1000) == [600000, 500000] * 1000
         assert entries(0) - before < 500
 
 
@@ -206,11 +198,11 @@ def test_the_manuals_transfer_runs_once():
     conn, balances = connect(1), [TAGS[0] + "balance", TAGS[2] + "balance"]
     conn.call("HF.TOPIC", "CREATE", "acme-to-globex", "PARTITIONS", 1, "SET", "placement.tag", TAGS[0][1:-1])
     for n in range(3):
-        assert pipeline(conn, *[["EVAL", debit, 2, balances[0], f"{TAGS[0]}sent{n}", 30]] * 2) == [1, 0]
+        assert outcomes(conn, *[["EVAL", debit, 2, balances[0], f"{TAGS[0]}sent{n}", 30]] * 2) == [1, 0]
         position = conn.call("GET", TAGS[2] + "position") or 0
         (_, end, records), = conn.call("HF.FETCH", "acme-to-globex", 0, position)
         words = ["EVAL", credit, 2, balances[1], TAGS[2] + "position", position, end, sum(int(r[3]) for r in records)]
-        assert pipeline(conn, words, words) == [1, 0]
+        assert outcomes(conn, words, words) == [1, 0]
     assert conn.call("MGET", *balances) == [b"-90", b"90"]
 
 
@@ -221,8 +213,8 @@ def test_without_shard_0():
     conn.call("EVAL", text, 1, keys[0])
     c.nodes[0].kill()
     assert conn.call("HF.ONCE", session, 1, "EVALSHA", sha, 1, keys[2]) == 1
-    assert ask(conn, "EVALSHA", "0" * 40, 1, keys[1]).startswith("NOSCRIPT")
-    replies = pipeline(conn, mset(keys, 5), ["MGET", *keys], ["DEL", keys[0], "b"], ["MGET", *keys[1:]],
+    assert outcome(conn, "EVALSHA", "0" * 40, 1, keys[1]).startswith("NOSCRIPT")
+    replies = outcomes(conn, mset(keys, 5), ["MGET", *keys], ["DEL", keys[0], "b"], ["MGET", *keys[1:]],
                        ["EVALSHA", sha, 1, keys[0]])
     assert replies.pop(3) == [b"5"] * 2
     assert [reply.split()[0] for reply in replies] == ["UNKNOWN", "NOLEADER", "NOLEADER", "NOLEADER"], replies

@@ -10,16 +10,11 @@ from replies import error_of, pipeline
 from shards import Sharded
 from tenant_sample import Sample
 from tenants import name_in
+from tool_runs import succeed
 
 QUICK = ["--no-leader-timeout", "1000"]
 N_KEYS = 60
 INVALID_GROUP_ID, INVALID_MAPPING = 24, 49
-
-
-def succeeds(*args):
-    code, out, errors = tool(*args)
-    assert code == 0, (args, code, out, errors)
-    return out
 
 
 def served(node, *words):
@@ -43,7 +38,7 @@ def recover_saved(node, *options):
     node.kill()
     node.dir += "-saved"
     node.is_alone = True
-    return succeeds("recover", "--dir", node.dir, "--yes", *options)
+    return succeed("recover", "--dir", node.dir, "--yes", *options)
 
 
 def test_survivors_that_have_missed_splits_take_no_slot_back():
@@ -137,7 +132,7 @@ def test_a_recovered_shard_0_waits_for_a_pending_child():
         first.kill()
         code, _, errors = tool("recover", "--dir", child.dir, "--yes")
         assert code == 1 and "does not know whether that has finished" in errors, errors
-        succeeds("recover", "--dir", first.dir, "--yes")
+        succeed("recover", "--dir", first.dir, "--yes")
         first.is_alone = True
         first.start().wait_log("waits for the child of a split")
         child.start()
@@ -151,7 +146,7 @@ def check_and_repair(c):
     victim = next(node for node in c.members_of(1) if node is not leader)
     key = c.key_in(1)
     pipeline(leader.conn(), *(("SET", f"{{{key}}}{i}", "x" * 2000) for i in range(500)))
-    succeeds("compact", "--quiet", "--node", f"127.0.0.1:{victim.port}")
+    succeed("compact", "--quiet", "--node", f"127.0.0.1:{victim.port}")
     flip(victim.state_file(), 0.5, 20000)
     code, out, errors = tool("check", "--quiet", *at(c.nodes[0]))
     results = {line.split()[1]: line.split(": ")[1] for line in out.splitlines()}
@@ -177,7 +172,7 @@ def test_two_of_three_machines_are_lost():
             c.forget(node)
         survivors[1].peer_port = survivors[1].port + 11500
         for node in survivors:
-            succeeds("recover", "--dir", node.dir, "--yes", "--peer-address", f"127.0.0.1:{node.peer_port}")
+            succeed("recover", "--dir", node.dir, "--yes", "--peer-address", f"127.0.0.1:{node.peer_port}")
             node.is_alone = True
             node.start()
         for node in survivors:
@@ -194,7 +189,7 @@ def test_two_of_three_machines_are_lost():
         c.settle_shards(2)
         for node, survivor in zip([node for node in lost if node.machine == "b"], survivors):
             node.join = f"127.0.0.1:{survivor.peer_port}"
-            succeeds("repair", "--dir", node.dir, "--from-peers", "--yes", "--join", node.join)
+            succeed("repair", "--dir", node.dir, "--from-peers", "--yes", "--join", node.join)
             c.former.remove(node)
             c.nodes.append(node.start())
         for _ in range(2):
@@ -202,7 +197,7 @@ def test_two_of_three_machines_are_lost():
         wait_for("the idle nodes", lambda: len(c.listing()["idle"]) == 2)
         wait_for("the repaired nodes to vote", lambda: all(
             [row["role"] for row in shard["nodes"]] == ["voter"] * 2 for shard in c.listing()["shards"]), every=0.1)
-        succeeds("rebalance", *at(survivors[0]))
+        succeed("rebalance", *at(survivors[0]))
         for shard in c.listing()["shards"]:
             assert sorted((row["machine"], row["role"]) for row in shard["nodes"]) == [(m, "voter") for m in "abd"]
         for node in survivors:

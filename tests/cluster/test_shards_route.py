@@ -11,9 +11,10 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from harness import HOLDFAST, PATIENCE, Remote, ReplyError, at, free_ports, run_tests, tool, wait_for  # noqa: E402
+from harness import HOLDFAST, PATIENCE, Remote, at, free_ports, run_tests, tool, wait_for  # noqa: E402
 from hrana_wire import Stream, execute, refusal  # noqa: E402
 from kafka_wire import Kafka  # noqa: E402
+from replies import error_of, error_raised_by, execute_in, outcomes  # noqa: E402
 from shards import Sharded, slot_of  # noqa: E402
 
 CURSOR_BITS = 44
@@ -29,23 +30,6 @@ def names_in(first, last, prefix):
 def name_in(shard, prefix):
     """A name that is in this shard after both splits. Shard 2 is a child of shard 1."""
     return next(names_in(*((1, 8191), (8192, 12287), (12288, 16383))[shard], prefix))
-
-
-def error_of(function, *args):
-    try:
-        reply = function(*args)
-    except ReplyError as e:
-        return str(e)
-    raise AssertionError(f"{args} returned {reply}")
-
-
-def pipeline(conn, *commands):
-    conn.raw(b"".join(conn.encode(*command) for command in commands))
-    return [str(r) if isinstance(r, ReplyError) else r for r in (conn.read() for _ in commands)]
-
-
-def sql(node, database, statement):
-    return node.call("SQL.EXEC", "DATABASE", database, statement)[3]
 
 
 def crossings(node):
@@ -76,7 +60,7 @@ class Counters(threading.Thread):
         try:
             while not self.is_over:
                 steps = [(key, 3 * self.rounds + i) for i in (1, 2, 3) for key in self.keys]
-                replies = pipeline(self.conn, *((word, key) for key, _ in steps for word in ("INCR", "GET")))
+                replies = outcomes(self.conn, *((word, key) for key, _ in steps for word in ("INCR", "GET")))
                 assert replies == [reply for _, n in steps for reply in (n, b"%d" % n)], replies
                 self.rounds += 1
         except (AssertionError, OSError) as e:
@@ -124,12 +108,12 @@ class World:
 def test_one_shard_counts_the_commands_on_several_slots():
     node = world.nodes[0]
     with contextlib.closing(node.conn()) as conn:
-        pipeline(conn, ("MSET", "a", 1, "b", 2), ("MGET", "a", "b"), ("MGET", "a", "b"), ("MGET", "{a}1", "a"),
+        outcomes(conn, ("MSET", "a", 1, "b", 2), ("MGET", "a", "b"), ("MGET", "a", "b"), ("MGET", "{a}1", "a"),
                  ("MULTI",), ("INCR", "a"), ("INCR", "b"), ("EXEC",), ("GET", "a"), ("SCAN", 0),
                  ("EVAL", "return redis.call('INCR', 'b')", 1, "a"), ("EVAL", "return redis.call('GET', 'a')", 1, "a"))
-    sql(node, "default", "CREATE TABLE counted(x)")
-    sql(node, "default", TRIGGER.format("counted", "b"))
-    sql(node, "default", "INSERT INTO counted VALUES (1)")
+    execute_in(node, "default", "CREATE TABLE counted(x)")
+    execute_in(node, "default", TRIGGER.format("counted", "b"))
+    execute_in(node, "default", "INSERT INTO counted VALUES (1)")
     assert node.call("GET", "b") == b"5"
     assert crossings(node) == {"mset": 1, "mget": 2, "exec": 1, "script": 1, "trigger": 1}
     assert 'holdfast_cross_slot_commands_total{command="mget"} 2\n' in node.http("/metrics")[1]
@@ -143,7 +127,7 @@ def test_clients_live_through_the_first_split():
     moving, tenant, stream = name_in(1, "list"), name_in(1, "open"), name_in(1, "stream")
     keys = {b"k%d" % i for i in range(600)}
     popper, wide, reader, once = (parent.conn() for _ in range(4))
-    pipeline(once, *(("SET", key, 1) for key in keys))
+    outcomes(once, *(("SET", key, 1) for key in keys))
     seen, cursor = scan(parent, calls=3)
     session = once.call("HF.SESSION", "OPEN")
     assert once.call("HF.ONCE", session, 1, "INCR", name_in(1, "once")) == 1
@@ -165,7 +149,7 @@ def test_clients_live_through_the_first_split():
     assert popper.read() == [moving.encode(), b"x"] and reader.read() == [[stream.encode(), [[b"1-1", [b"f", b"v"]]]]]
     assert once.call("HF.ONCE", session, 1, "INCR", name_in(1, "once")) == 1
     assert refusal(transaction.sql, "INSERT INTO t VALUES (2)") == (200, "TRANSACTION_ABORTED")
-    assert refusal(transaction.sql, "COMMIT")[0] == 200 and sql(child, tenant, "SELECT * FROM t") == []
+    assert refusal(transaction.sql, "COMMIT")[0] == 200 and execute_in(child, tenant, "SELECT * FROM t") == []
     assert set(seen + scan(child, cursor)[0]) == keys
     assert b"# Shards" in child.call("INFO")
     for conn in (popper, wide, reader, once):
@@ -205,16 +189,16 @@ def test_several_slots_fail_without_effect():
                     ("HF.FENCED", b, 1, "INCR", a), ("HF.TXN", "IF", 1, "ABSENT", b, "THEN", 1, 2, "INCR", a),
                     ("HF.READ", "eventual", "MGET", a, b), ("EVAL", "return 1", 2, a, b),
                     ("SQL.DATABASE", "CREATE", "copy", "FROM", "default")):
-        assert error_of(node.call, *command).startswith("CROSSSLOT"), command
+        assert error_of(node, *command).startswith("CROSSSLOT"), command
     with contextlib.closing(node.conn()) as conn:
         for other in (("MGET", a, b), ("FLUSHALL",)):
-            replies = pipeline(conn, ("MULTI",), ("INCR", a), other, ("EXEC",))
+            replies = outcomes(conn, ("MULTI",), ("INCR", a), other, ("EXEC",))
             assert replies[2].startswith("CROSSSLOT") and replies[3].startswith("EXECABORT"), (other, replies)
         for other in (("INCR", b), ("SCRIPT", "LOAD", "return 1")):
-            replies = pipeline(conn, ("MULTI",), ("INCR", a), other, ("EXEC",))
+            replies = outcomes(conn, ("MULTI",), ("INCR", a), other, ("EXEC",))
             assert replies[3].startswith("CROSSSLOT"), (other, replies)
-        assert pipeline(conn, ("WATCH", b), ("MULTI",), ("INCR", a), ("EXEC",))[3].startswith("CROSSSLOT")
-        assert "several shards" in error_of(conn.call, "SWAPDB", 0, 1)
+        assert outcomes(conn, ("WATCH", b), ("MULTI",), ("INCR", a), ("EXEC",))[3].startswith("CROSSSLOT")
+        assert "several shards" in error_of(conn, "SWAPDB", 0, 1)
     assert (node.call("GET", a), node.call("GET", b)) == (b"1", None)
 
 
@@ -225,13 +209,13 @@ def test_a_script_uses_only_its_slot():
     for call in ("call('GET', 'other')", "pcall('SET', 'other', 1)", "call('FLUSHALL')", "call('DBSIZE')",
                  "call('HF.LEASE', 'GRANT', 1000)", "call('SORT', KEYS[1], 'BY', 'w*')"):
         script = f"redis.call('SET', KEYS[1], 1) redis.{call} return 1"
-        assert error_of(node.call, "EVAL", script, 1, key).startswith("CROSSSLOT"), call
-    assert error_of(node.call, "EVAL_RO", "return redis.call('GET', 'other')", 0).startswith("CROSSSLOT")
+        assert error_of(node, "EVAL", script, 1, key).startswith("CROSSSLOT"), call
+    assert error_of(node, "EVAL_RO", "return redis.call('GET', 'other')", 0).startswith("CROSSSLOT")
     assert node.call("GET", key) is None and node.call("GET", "other") is None
-    assert error_of(node.call, "EVAL", "return {err = 'MISROUTED by me'}", 1, key) == "MISROUTED by me"
+    assert error_of(node, "EVAL", "return {err = 'MISROUTED by me'}", 1, key) == "MISROUTED by me"
     with contextlib.closing(world.nodes[1].conn()) as conn:
         sha = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"
-        assert pipeline(conn, ("SCRIPT", "LOAD", "return 1"), ("EVALSHA", sha, 1, key)) == [sha.encode(), 1]
+        assert outcomes(conn, ("SCRIPT", "LOAD", "return 1"), ("EVALSHA", sha, 1, key)) == [sha.encode(), 1]
 
 
 def test_a_tag_places_keys_and_a_database_together():
@@ -241,15 +225,15 @@ def test_a_tag_places_keys_and_a_database_together():
     nodes[0].call("SQL.DATABASE", "CREATE", tenant)
     nodes[1].call("ACL", "SETUSER", tenant, "on", ">secret", f"~{{{tenant}}}*", "+@read", "+@write", "+@transaction")
     for statement in ("CREATE TABLE t(x)", "CREATE TABLE u(x)", TRIGGER.format("t", orders), TRIGGER.format("u", "b")):
-        sql(nodes[1], tenant, statement)
+        execute_in(nodes[1], tenant, statement)
     for n, node in enumerate(nodes, 1):
         with contextlib.closing(node.conn()) as conn:
-            replies = pipeline(conn, ("AUTH", tenant, "secret"), ("WATCH", orders), ("MULTI",),
+            replies = outcomes(conn, ("AUTH", tenant, "secret"), ("WATCH", orders), ("MULTI",),
                                ("SQL.EXEC", "DATABASE", tenant, "INSERT INTO t VALUES (1)"), ("INCR", orders),
                                ("EXEC",))
             assert replies[-1][1] == 2 * n, replies
-    assert error_of(sql, nodes[0], tenant, "INSERT INTO u VALUES (1)").startswith("CROSSSLOT")
-    assert sql(nodes[0], tenant, "SELECT count(*) FROM u") == [[0]]
+    assert error_raised_by(execute_in, nodes[0], tenant, "INSERT INTO u VALUES (1)").startswith("CROSSSLOT")
+    assert execute_in(nodes[0], tenant, "SELECT count(*) FROM u") == [[0]]
     for n, node in enumerate(nodes, 4):
         stream = Stream(node, prefix=f"/db/{tenant}")
         stream.sql("BEGIN")
@@ -300,15 +284,15 @@ def test_commands_for_every_shard():
     assert [node.call("RANDOMKEY") for node in nodes] == [only.encode()] * 3
     keys = sorted({b"k%d" % i for i in range(300)})
     with contextlib.closing(nodes[1].conn()) as conn:
-        replies = pipeline(conn, *(("SET", key, 1) for key in keys), ("DBSIZE",), ("KEYS", "k*"), ("SELECT", 3),
+        replies = outcomes(conn, *(("SET", key, 1) for key in keys), ("DBSIZE",), ("KEYS", "k*"), ("SELECT", 3),
                            ("SET", only, 1), ("DBSIZE",), ("FLUSHDB",), ("SET", "a", 1), ("KEYS", "*"))[len(keys):]
         assert replies[0] == len(keys) and sorted(replies[1]) == keys and replies[4:] == [1, "OK", "OK", [b"a"]]
     assert sorted(scan(nodes[2])[0]) == keys
     assert scan(nodes[0], 2 << CURSOR_BITS)[0] == scan(Remote(nodes[2].cluster_port))[0]
     assert sum(Remote(node.cluster_port).call("DBSIZE") for node in nodes) == len(keys)
     for cursor in (3 << CURSOR_BITS, "x"):
-        assert error_of(nodes[1].call, "SCAN", cursor) == "ERR invalid cursor"
-    assert error_of(nodes[1].call, "FLUSHALL", "NOW") == "ERR syntax error"
+        assert error_of(nodes[1], "SCAN", cursor) == "ERR invalid cursor"
+    assert error_of(nodes[1], "FLUSHALL", "NOW") == "ERR syntax error"
 
     names, listed, after = sorted(f"list{i}" for i in range(20)), [], b""
     for name in names:

@@ -6,7 +6,7 @@ import itertools
 
 from harness import PATIENCE, need_crash_points, run_tests, wait_for
 from operations import LONG
-from replies import error_of
+from replies import error_of, write_all
 from shards import SLOTS, Sharded, slot_of
 
 UPPER = "8192-16383"
@@ -27,17 +27,6 @@ def roles(c, shard):
 
 def is_upper(name):
     return slot_of(name) >= SLOTS // 2
-
-
-def pipeline(node, commands):
-    conn = node.conn()
-    commands = iter(commands)
-    while batch := list(itertools.islice(commands, 500)):
-        conn.raw(b"".join(conn.encode(*words) for words in batch))
-        for _ in batch:
-            reply = conn.read()
-            assert not isinstance(reply, Exception), reply
-    conn.close()
 
 
 def local_keys(node):
@@ -141,7 +130,7 @@ def test_each_side_deletes_the_data_of_the_other():
     databases = [f"db{i}" for i in range(n_databases)]
     with Sharded(1, voters=1, room=1) as c:
         parent, child = c.nodes[0], c.add_idle("b")
-        pipeline(parent, itertools.chain(
+        write_all(parent, itertools.chain(
             (("SET", key, "value") for key in keys), (("SQL.DATABASE", "CREATE", name) for name in databases),
             (("HF.LOCK", "{%s}lock" % key, 3600000) for key in keys[:20]),
             (("SELECT", 15),), (("HSET", key, "a", 1, "b", 2) for key in keys[:100])))

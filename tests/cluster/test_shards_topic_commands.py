@@ -11,7 +11,8 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from harness import HOLDFAST, PATIENCE, Remote, ReplyError, at, run_tests, tool, wait_for  # noqa: E402
+from harness import HOLDFAST, PATIENCE, Remote, at, run_tests, tool, wait_for  # noqa: E402
+from replies import outcomes  # noqa: E402
 from shards import Sharded, decoded, partition_slot, slot_of  # noqa: E402
 
 RANGES = ((1, 8191), (8192, 12287), (12288, 16383))  # of each shard after both splits
@@ -29,19 +30,14 @@ def shard_of(topic, partition):
     return next(shard for shard, (_, last) in enumerate(RANGES) if partition_slot(topic, partition) <= last)
 
 
-def pipeline(server, *commands):
+def converse(server, *commands):
     with contextlib.closing(server.conn()) as conn:
-        return converse(conn, *commands)
-
-
-def converse(conn, *commands):
-    conn.raw(b"".join(conn.encode(*command) for command in commands))
-    return [str(r) if isinstance(r, ReplyError) else r for r in (conn.read() for _ in commands)]
+        return outcomes(conn, *commands)
 
 
 def ask(server, *command):
     """The reply in RESP3, or the text of the error."""
-    return decoded(pipeline(server, ("HELLO", 3), command)[1])
+    return decoded(converse(server, ("HELLO", 3), command)[1])
 
 
 def ends(node, topic):
@@ -130,13 +126,13 @@ def test_one_shard_counts_the_commands_that_would_cross_slots():
               ("HF.FETCH", "outbox", 0, 0, 1, 0))
     harmless = (("HF.PRODUCE", "outbox", "VALUE", 1), ("HF.FETCH", "outbox", 1, 0), ("HF.TOPIC", "OFFSETS", "outbox"),
                 ("HF.GROUP", "RESET", "counted", "outbox", "END"), ("HF.GROUP", "LIST"))
-    pipeline(node, *outbox, *others, *harmless)
+    converse(node, *outbox, *others, *harmless)
     run(node, "produce", "-K", ":", "outbox", text="".join(f"k{i}:v\n" for i in range(20)))
     assert len(run(node, "consume", "outbox").splitlines()) == 24
     expected = {"exec": 1, "script": 1, "trigger": 1, "hf.fetch": 1}
     assert crossings(node) == expected, crossings(node)
     node.call("HF.TOPIC", "ALTER", "outbox", "SET", "placement.tag", "t")
-    pipeline(node, *outbox, *others)
+    converse(node, *outbox, *others)
     assert sum(ends(node, "outbox")) == 27 and crossings(node) == expected
     assert "slots" not in ask(node, "HF.TOPIC", "DESCRIBE", "outbox")
     node.call("HF.GROUP", "DELETE", "counted")
@@ -157,7 +153,7 @@ def live_through_a_split(prefix):
     producer, atomic, waiter = (node.conn(4 * PATIENCE) for _ in range(3))
 
     def produce(n):
-        replies = converse(producer, *(("HF.PRODUCE", spread, *(("KEY", i) if i % 2 else ()), "VALUE", 16 * n + i)
+        replies = outcomes(producer, *(("HF.PRODUCE", spread, *(("KEY", i) if i % 2 else ()), "VALUE", 16 * n + i)
                                        for i in range(16)))
         assert all(isinstance(reply, list) for reply in replies), replies
         assert ask(node, "HF.TOPIC", "DESCRIBE", spread)["partitions"] == 8
@@ -165,7 +161,7 @@ def live_through_a_split(prefix):
         typist.stdin.flush()
 
     def transact(n):
-        replies = converse(atomic, ("MULTI",), ("INCR", tenant),
+        replies = outcomes(atomic, ("MULTI",), ("INCR", tenant),
                            ("SQL.EXEC", "DATABASE", tenant, "INSERT INTO a VALUES (1)"),
                            ("HF.PRODUCE", tenant, "VALUE", n), ("EXEC",), ("EVAL", SCRIPT, 1, tenant, tenant))
         assert replies[4][0::2] == [2 * n + 1, [0, 3 * n + 1]] and replies[5] == [0, 3 * n + 2], replies
@@ -210,12 +206,12 @@ def test_every_port_serves_every_partition():
     nodes = world.with_shards(3)
     servers = nodes + [Remote(node.cluster_port) for node in nodes]
     assert "creates no topic" in ask(nodes[1], "HF.PRODUCE", "wide", "VALUE", 1)
-    replies = pipeline(nodes[1], ("HF.TOPIC", "CREATE", "wide", "PARTITIONS", 8),
+    replies = converse(nodes[1], ("HF.TOPIC", "CREATE", "wide", "PARTITIONS", 8),
                        ("HF.PRODUCE", "wide", "KEY", "foobar", "VALUE", 1))
     assert replies[1] == [6, 0]  # as Kafka's Java client
     assert ask(nodes[0], "HF.TOPIC", "TRIM", "wide", 6, "END") == 1
     for i, server in enumerate(servers):
-        replies = pipeline(server, *(command for p in range(8) for command in (
+        replies = converse(server, *(command for p in range(8) for command in (
             ("HF.PRODUCE", "wide", "PARTITION", p, "TIMESTAMP", 1000 + i, "VALUE", i),
             ("HF.FETCH", "wide", p, i + (p == 6)))))
         assert [reply[0][2][0][3] for reply in replies[1::2]] == [b"%d" % i] * 8
@@ -234,7 +230,7 @@ def test_every_port_serves_every_partition():
             assert ask(server, *command).startswith("NOTOPIC"), command
         assert ask(server, "HF.PRODUCE", "wide", "KEY").startswith("ERR syntax")
         assert ask(server, "HF.PRODUCE", "no topic", "VALUE", 1).startswith("ERR")
-    assert {reply[0] for reply in pipeline(nodes[0], *[("HF.PRODUCE", "wide", "VALUE", 1)] * 300)} == set(range(8))
+    assert {reply[0] for reply in converse(nodes[0], *[("HF.PRODUCE", "wide", "VALUE", 1)] * 300)} == set(range(8))
     nodes[0].call("HF.TOPIC", "CREATE", "copy", "PARTITIONS", 4)
     restored = [ask(nodes[0], "HF.TOPIC", "RESTORE", "copy", p, 10 + p) for p in range(4)]
     assert restored == ends(nodes[2], "copy") == [10, 11, 12, 13]
@@ -251,15 +247,15 @@ def test_a_topic_that_changes_is_routed_by_its_new_definition():
     nodes = world.with_shards(3)
     for shard in (1, 2, 0):
         tag = name_in(shard, "tag")
-        pipeline(nodes[0], ("HF.TOPIC", "DELETE", "again"),
+        converse(nodes[0], ("HF.TOPIC", "DELETE", "again"),
                  ("HF.TOPIC", "CREATE", "again", "SET", "placement.tag", tag))
         for i, node in enumerate(nodes):
-            replies = pipeline(node, ("MULTI",), ("INCR", tag), ("HF.PRODUCE", "again", "VALUE", i), ("EXEC",))
+            replies = converse(node, ("MULTI",), ("INCR", tag), ("HF.PRODUCE", "again", "VALUE", i), ("EXEC",))
             assert replies[3] == [i + 1, [0, i]]
         assert ask(nodes[0], "HF.TOPIC", "OFFSETS", "again")[0]["shard"] == shard
     nodes[0].call("HF.TOPIC", "CREATE", "grown", "PARTITIONS", 2)
     assert nodes[1].call("HF.PRODUCE", "grown", "KEY", "foobar", "VALUE", 1) == [0, 0]
-    assert pipeline(nodes[1], ("HF.TOPIC", "ALTER", "grown", "PARTITIONS", 8),
+    assert converse(nodes[1], ("HF.TOPIC", "ALTER", "grown", "PARTITIONS", 8),
                     ("HF.PRODUCE", "grown", "KEY", "foobar", "VALUE", 1))[1] == [6, 0]
 
 
@@ -279,12 +275,12 @@ def test_a_tag_keeps_records_with_keys_and_rows():
                 ("SQL.EXEC", "DATABASE", "acme", "INSERT INTO orders VALUES (17)"),
                 ("HF.PRODUCE", topic, "VALUE", 17), ("EXEC",))
     for i, node in enumerate(nodes):
-        assert pipeline(node, ("AUTH", "acme", "secret"), *order("acme-orders"))[-1][0::2] == [i + 1, [0, i]]
+        assert converse(node, ("AUTH", "acme", "secret"), *order("acme-orders"))[-1][0::2] == [i + 1, [0, i]]
         for topic in ("acme-near", "acme-spread"):
-            assert pipeline(node, *order(topic))[-1].startswith("CROSSSLOT")
+            assert converse(node, *order(topic))[-1].startswith("CROSSSLOT")
             assert "CROSSSLOT" in ask(node, "EVAL", SCRIPT, 1, "{acme}:orders", topic)
         assert "CROSSSLOT" in ask(node, "SQL.EXEC", "DATABASE", "acme", "INSERT INTO far VALUES (1)")
-        assert [reply[:6] for reply in pipeline(
+        assert [reply[:6] for reply in converse(
             node, ("AUTH", "acme", "secret"), ("HF.PRODUCE", "outbox", "VALUE", 1), ("HF.TOPIC", "OFFSETS", "wide"),
             ("HF.GROUP", "OFFSETS", "g"), ("HF.GROUP", "RESET", "g", "acme-spread", "END"))[1:]] == ["NOPERM"] * 4
     assert nodes[0].call("GET", "{acme}:orders") == b"3"
@@ -315,7 +311,7 @@ def test_lags_and_resets_cover_all_shards():
     nodes = world.with_shards(3)
     groups = sorted(["plain", "{%s}g" % name_in(1, "g"), "{%s}g" % name_in(2, "g")])
     nodes[0].call("HF.TOPIC", "CREATE", "lagging", "PARTITIONS", 4)
-    pipeline(nodes[0], *(("HF.PRODUCE", "lagging", "PARTITION", p, "TIMESTAMP", 1000 * i, "VALUE", i)
+    converse(nodes[0], *(("HF.PRODUCE", "lagging", "PARTITION", p, "TIMESTAMP", 1000 * i, "VALUE", i)
                          for p in range(4) for i in range(3 + p)))
     nodes[0].call("HF.TOPIC", "TRIM", "lagging", 3, 2)
     for group, server in zip(groups, (nodes[2], Remote(nodes[0].cluster_port), nodes[1])):

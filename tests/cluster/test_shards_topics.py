@@ -4,19 +4,15 @@ import functools
 import os
 import tempfile
 
-from harness import SUITE, at, run_tests, tool, wait_for
+from harness import SUITE, at, run_tests, wait_for
 from replies import as_map, error_of
 from shards import Machines, Sharded
 from tiers import QUICK, files_of, objects_in, status, value
+from tool_runs import succeed
 
 RECORDS = 24
 # The child gets partition 0 of `a`, and the tag `d`.
 PARTITIONS = [("a", 0), ("a", 1), ("tagged", 0), ("tagged", 1)]
-
-
-def succeeds(*args):
-    code, out, errors = tool(*args)
-    assert code == 0, (args, code, out, errors)
 
 
 def segments(node, topic, partition):
@@ -53,7 +49,7 @@ def split_cluster():
             assert conn.call("HF.PRODUCE", topic, "PARTITION", partition, "VALUE", value(offset)) == [partition, offset]
     wait_for("remote segments", lambda: {s["state"] for p in (0, 1) for s in segments(node, "a", p)} - {"open"}
              == {"remote"})
-    succeeds("backup", "--out", os.path.join(c.dir, "single"), *at(node))
+    succeed("backup", "--out", os.path.join(c.dir, "single"), *at(node))
     c.objects = objects_in(tier)
     c.split()
     return c
@@ -70,7 +66,7 @@ def test_each_shard_keeps_the_files_of_its_partitions():
     c.same_digests()
     for node in parent, child, learner:
         check(node, PARTITIONS)
-    succeeds("check", *at(parent))
+    succeed("check", *at(parent))
     assert len(c.objects) >= 4 and objects_in(c.tier) == c.objects
 
 
@@ -78,7 +74,7 @@ def test_an_imported_topic_keeps_its_tag():
     c = split_cluster()
     assert "cannot be changed" in error_of(c, "HF.TOPIC", "ALTER", "tagged", "RESET", "placement.tag")
     assert c.call("HF.TOPIC", "DELETE", "tagged") == 1
-    succeeds("import", os.path.join(c.dir, "single"), "--topic", "tagged", *at(c.nodes[0]))
+    succeed("import", os.path.join(c.dir, "single"), "--topic", "tagged", *at(c.nodes[0]))
     assert as_map(as_map(c.call("HF.TOPIC", "DESCRIBE", "tagged"))["settings"])["placement.tag"] == "d"
     assert [as_map(p)["shard"] for p in c.call("HF.TOPIC", "OFFSETS", "tagged")] == [1, 1]
     check(c, PARTITIONS)
@@ -88,8 +84,8 @@ def test_a_restored_cluster_deletes_objects_only_after_adoption():
     live = split_cluster()
     path, c = os.path.join(live.dir, "sharded"), Machines(1, processes=2, extra=live.extra)
     machine = c.machines[0]
-    succeeds("backup", "--out", path, *at(live.nodes[0]))
-    succeeds("restore", path, "--dir", machine.dir, "--name", "a", "--peer-address", f"127.0.0.1:{machine.peer_port}")
+    succeed("backup", "--out", path, *at(live.nodes[0]))
+    succeed("restore", path, "--dir", machine.dir, "--name", "a", "--peer-address", f"127.0.0.1:{machine.peer_port}")
     with c:
         c.settle_shards(2)
         check(c, PARTITIONS)

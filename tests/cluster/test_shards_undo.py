@@ -14,25 +14,15 @@ import types
 from harness import SUITE, Cluster, Conn, ReplyError, at, run_tests, tool, wait_for
 from replies import as_map, pipeline
 from shards import Machines, Sharded, slot_of
+from tool_runs import refuse, succeed
 
 KEYS = [f"user:{i}" for i in range(60)]
 PARTITIONS = 4
 
 
-def succeeds(*args):
-    code, out, errors = tool(*args)
-    assert code == 0, (args, code, out, errors)
-    return out
-
-
-def fails(text, *args, code=1):
-    result = tool(*args)
-    assert result[0] == code and text in result[2], (args, result)
-
-
 def run(*args):
     """A subcommand that asks the shared cluster, through a node of its last shard."""
-    return succeeds(*args, *at(cluster().nodes[-1]))
+    return succeed(*args, *at(cluster().nodes[-1]))
 
 
 def log(*words):
@@ -68,7 +58,7 @@ def write_era(c, name):
     node.call("SQL.EXEC", "DATABASE", c.tenant, f"INSERT INTO t VALUES ('{name}')")
     index = wait_for("the archive", lambda: node.call("HF.ARCHIVE", "SYNC"))
     wait_for("a base", lambda: as_map(node.call("HF.ARCHIVE", "STATUS"))["newest-index"] >= index)
-    first = json.loads(succeeds("archive", "list", c.archive, "--json"))["histories"][0]
+    first = json.loads(succeed("archive", "list", c.archive, "--json"))["histories"][0]
     time = first["points"]["last_time"] if "points" in first else first["ranges"][-1]["last_time"]
     return types.SimpleNamespace(time=time, values=values(node), records=records(node, "events"))
 
@@ -89,7 +79,7 @@ def cluster():
         c.split(parent)
         c.eras.append(write_era(c, name))
     assert set(c.shards_of("events", PARTITIONS)) == {0, 1, 2}
-    c.histories = [h["history"] for h in json.loads(succeeds("archive", "list", c.archive, "--json"))["histories"]]
+    c.histories = [h["history"] for h in json.loads(succeed("archive", "list", c.archive, "--json"))["histories"]]
     return c
 
 
@@ -106,8 +96,8 @@ def copy_of_archive(name):
 
 
 def restore(machine, source, *words):
-    return succeeds("restore", source, "--dir", machine.dir, "--name", machine.name, "--peer-address",
-                    f"127.0.0.1:{machine.peer_port}", *words)
+    return succeed("restore", source, "--dir", machine.dir, "--name", machine.name, "--peer-address",
+                   f"127.0.0.1:{machine.peer_port}", *words)
 
 
 # ---- restore
@@ -126,17 +116,17 @@ def test_a_moment_between_two_splits_is_restored():
         assert all(new.call("HF.LOCK", old.key_in(shard, "lock"), 1000) > tokens[shard] for shard in range(3))
         wait_for("its own point", lambda: new.call("HF.ARCHIVE", "SYNC"))
         # Both clusters now write to one destination.
-        fails("select one with --history", "restore", old.archive, "--dir", os.path.join(new.dir, "none"))
+        refuse("select one with --history", "restore", old.archive, "--dir", os.path.join(new.dir, "none"))
         new.call("SET", KEYS[0], "restored")
         new.call("DEL", KEYS[0])
-        position = succeeds("log", "--command", "del", *at(new.nodes[1])).split()[0]
-        succeeds("import", "--before", position, "--match", KEYS[0], *at(new.nodes[1]))
+        position = succeed("log", "--command", "del", *at(new.nodes[1])).split()[0]
+        succeed("import", "--before", position, "--match", KEYS[0], *at(new.nodes[1]))
         assert new.call("GET", KEYS[0]) == b"restored" and not log("--key", KEYS[0], "--command", "del")
         own = [as_map(node.call("HF.ARCHIVE", "STATUS"))["history"] for node in new.nodes]
     for history, words, text in [(own[1], ["--force"], "--all-shards"), (own[0], ["--force"], "--all-shards"),
                                  (own[0], ["--all-shards"], "may still be running"),
                                  (old.histories[1], ["--all-shards", "--force"], "a shard of this cluster")]:
-        fails(text, "archive", "delete", "--history", history, *words, *at(old.nodes[0]))
+        refuse(text, "archive", "delete", "--history", history, *words, *at(old.nodes[0]))
     run("archive", "delete", "--history", own[1], "--all-shards", "--force")
     assert sorted(os.listdir(old.archive)) == sorted(old.histories)
 
@@ -146,18 +136,18 @@ def test_a_moment_before_the_first_split_is_one_shard():
     assert "restored the state at index" in restore(new.machines[0], old.archive, "--at", old.eras[0].time)
     assert not glob.glob(f"{new.machines[0].dir}/node-*")
     state, = glob.glob(f"{new.machines[0].dir}/state-*.db")
-    assert succeeds("sql", state, "SELECT count(*) FROM strings WHERE value = 'one'").split() == [str(len(KEYS))]
-    fails("had one at that moment", "restore", old.archive, "--at", old.eras[0].time, "--only", 0,
-          "--dir", f"{new.dir}/none", code=2)
+    assert succeed("sql", state, "SELECT count(*) FROM strings WHERE value = 'one'").split() == [str(len(KEYS))]
+    refuse("had one at that moment", "restore", old.archive, "--at", old.eras[0].time, "--only", 0,
+           "--dir", f"{new.dir}/none", code=2)
     shutil.rmtree(new.dir)
 
 
 def test_machines_restore_the_same_point():
     c, archive = cluster(), copy_of_archive("for-machines")
     words = re.search(r"holdfast restore \S+ (--history \S+ --index \S+) .*(--join .*)",
-                      succeeds("restore", archive, "--only", 0, "--dir", f"{c.dir}/first"))
-    out = succeeds("restore", archive, "--only", "1-2", "--dir", f"{c.dir}/second", "--name", "b", "--peer-address",
-                   "127.0.0.1:17400", "--topics-dir", f"{c.dir}/topics", *words[1].split(), *words[2].split())
+                      succeed("restore", archive, "--only", 0, "--dir", f"{c.dir}/first"))
+    out = succeed("restore", archive, "--only", "1-2", "--dir", f"{c.dir}/second", "--name", "b", "--peer-address",
+                  "127.0.0.1:17400", "--topics-dir", f"{c.dir}/topics", *words[1].split(), *words[2].split())
     assert "restored 2 of 3 shards" in out
     assert glob.glob(f"{c.dir}/topics/*.seg") and glob.glob(f"{c.dir}/topics/node-1/*.seg")
     assert not glob.glob(f"{c.dir}/second/restore.db*")
@@ -184,36 +174,36 @@ def test_the_log_merges_the_shards():
         (line["position"], "changed" if line is lines[3] else "created") for line in lines]
     assert [line["shard"] for line in log("--command", "acl setuser") if "logged" in line["command"]] == [0]
     assert {line["shard"] for line in log("--topic", "events")} == {0, 1, 2}
-    fails("no history of shard 3", "log", c.archive, "--shard", 3)
+    refuse("no history of shard 3", "log", c.archive, "--shard", 3)
 
 
 def test_sql_and_export_choose_their_shards():
     c = cluster()
     query = "SELECT count(*) FROM strings WHERE key LIKE 'user:%'"
-    fails("shard 2  slots 12288-16383", "sql", c.archive, "--at", c.eras[2].time, query, code=2)
-    fails("did not exist", "sql", c.archive, "--at", c.eras[1].time, "--shard", 2, query)
-    assert succeeds("sql", c.archive, "--at", c.eras[0].time, query).split() == [str(len(KEYS))]
-    rows = succeeds("sql", c.archive, "--at", c.eras[1].time, "--sql-database", c.tenant, "SELECT era FROM t")
+    refuse("shard 2  slots 12288-16383", "sql", c.archive, "--at", c.eras[2].time, query, code=2)
+    refuse("did not exist", "sql", c.archive, "--at", c.eras[1].time, "--shard", 2, query)
+    assert succeed("sql", c.archive, "--at", c.eras[0].time, query).split() == [str(len(KEYS))]
+    rows = succeed("sql", c.archive, "--at", c.eras[1].time, "--sql-database", c.tenant, "SELECT era FROM t")
     assert rows.split() == ["one", "two"]
     # At the fork, the parent still has all keys.
     fork = json.loads(run("archive", "list", "--json", "--shard", 1))["histories"][0]["fork_index"]
-    counts = [int(succeeds("sql", c.archive, "--index", f"0:{fork}", "--shard", shard, query)) for shard in (0, 1)]
+    counts = [int(succeed("sql", c.archive, "--index", f"0:{fork}", "--shard", shard, query)) for shard in (0, 1)]
     assert counts == [sum((slot_of(key) >= 8192) == upper for key in KEYS) for upper in (False, True)]
-    result = succeeds("export", c.archive, "--at", c.eras[2].time, "--rdb", f"{c.dir}/all.rdb", "--json")
+    result = succeed("export", c.archive, "--at", c.eras[2].time, "--rdb", f"{c.dir}/all.rdb", "--json")
     assert json.loads(result)["keys"] == len(KEYS)
-    succeeds("export", c.archive, "--at", c.eras[2].time, "--sqlite", f"{c.dir}/tenant.db", "--sql-database", c.tenant)
+    succeed("export", c.archive, "--at", c.eras[2].time, "--sqlite", f"{c.dir}/tenant.db", "--sql-database", c.tenant)
     with contextlib.closing(sqlite3.connect(f"{c.dir}/tenant.db")) as db:
         assert db.execute("SELECT count(*) FROM t").fetchone() == (3,)
-    assert succeeds("database", "list", "tenant*", c.archive, "--index", f"0:{fork}").count(c.tenant) == 1
+    assert succeed("database", "list", "tenant*", c.archive, "--index", f"0:{fork}").count(c.tenant) == 1
 
 
 def test_the_archive_is_verified():
     c, archive = cluster(), copy_of_archive("damaged")
-    result = json.loads(succeeds("archive", "verify", archive, "--json"))["histories"]
+    result = json.loads(succeed("archive", "verify", archive, "--json"))["histories"]
     assert [h["shard"] for h in result] == [0, 1, 2] and result[0]["points"] >= 2
     shutil.rmtree(f"{archive}/{c.histories[2]}")
-    fails("of shard 2, which is missing", "archive", "verify", archive, "--shard", 0)
-    fails("lacks the history", "import", archive, "--at", c.eras[2].time, "--dry-run", *at(c.nodes[0]))
+    refuse("of shard 2, which is missing", "archive", "verify", archive, "--shard", 0)
+    refuse("lacks the history", "import", archive, "--at", c.eras[2].time, "--dry-run", *at(c.nodes[0]))
     code, out, errors = tool("restore", archive, "--dir", f"{c.dir}/older")
     assert code == 0 and "restored 2 of 2 shards" in out and "later restore points cannot be used" in errors, errors
 
@@ -301,10 +291,10 @@ def test_topics_and_groups_are_put_back():
         assert as_map(as_map(c.call("HF.TOPIC", "DESCRIBE", "orders-tagged"))["settings"])["placement.tag"] == tag
     run("import", "--topic", "events", "--topic-prefix", "old.", "--at", c.eras[0].time)
     assert records(node, "old.events") == c.eras[0].records
-    fails("shards that the source lacks", "import", f"{c.dir}/backup/shard-1.zst", "--topic", "events",
-          "--topic-prefix", "part.", *at(node))
+    refuse("shards that the source lacks", "import", f"{c.dir}/backup/shard-1.zst", "--topic", "events",
+           "--topic-prefix", "part.", *at(node))
     assert run("sql", f"{c.dir}/backup", "--sql-database", c.tenant, "SELECT count(*) FROM t").split() == ["3"]
-    fails("select one with --shard", "sql", f"{c.dir}/backup", "SELECT 1", code=2)
+    refuse("select one with --shard", "sql", f"{c.dir}/backup", "SELECT 1", code=2)
 
     new = Machines(1, processes=3)
     restore(new.machines[0], f"{c.dir}/backup", "--keep-offsets")

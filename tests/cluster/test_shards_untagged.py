@@ -12,24 +12,13 @@ from replies import as_map, error_of, pipeline
 from shard_clients import EVENTS, SETS, clients, invalidation, tracking
 from shard_restores import backup, lose, restore, served
 from shards import Machines, Sharded, parse_slots, slot_of
+from tool_runs import refuse, succeed
 
 KEYS = [f"user:{i}" for i in range(20)]
 FAR = next(key for key in KEYS if slot_of(key) >= 8192)
 TENANT = next(name for name in (f"tenant{i}" for i in range(100)) if slot_of(name) >= 8192)
 TAGGED = f"{{{TENANT}}}:x"
 UNDECLARED = "redis.call('SET', 'a', 1) return redis.call('SET', ARGV[1], 1)"
-
-
-def succeeds(*args):
-    code, out, errors = tool(*args)
-    assert code == 0, (args, code, out, errors)
-    return out
-
-
-def refusal(*args):
-    code, out, errors = tool(*args)
-    assert code == 1, (args, code, out, errors)
-    return errors
 
 
 def add_trigger(node, database, name, words):
@@ -187,25 +176,25 @@ def test_the_tool_reports_what_fails_under_the_chosen_option():
         add_trigger(node, "default", "good", "json_array('HF.PRODUCE', 'near', 'VALUE', new.id)")
         add_trigger(node, "default", "bad", "json_array('HF.PRODUCE', 'wide', 'VALUE', new.id)")
         c.named("b").call("MGET", "x", "y")
-        errors = refusal("rebalance", "--shards", 2, *s)
+        errors = refuse("", "rebalance", "--shards", 2, *s)
         for text in "user default: key x and key y", "default.orders: key orders:?", "Add --untagged together":
             assert text in errors, errors
-        errors = refusal("rebalance", "--shards", 2, "--untagged", "together", *s)
+        errors = refuse("", "rebalance", "--shards", 2, "--untagged", "together", *s)
         for text in f"{TENANT}.bad: key total", "default.bad: topic wide", f"{TENANT}.vague":
             assert text in errors, errors
         assert not any(text in errors for text in ("mget", "orders", "good")), errors
-        assert "requires --shards" in refusal("rebalance", "--untagged", "together", *s)
+        refuse("requires --shards", "rebalance", "--untagged", "together", *s)
         assert tool("rebalance", "--untagged", "apart", *s)[0] == 2
         for database in "default", TENANT:
             node.call("SQL.EXEC", "DATABASE", database, "DROP TRIGGER bad")
         split = ("shard", "split", "--tag", "default", "--to", "a,b,c", "--untagged", "together", *s)
-        succeeds(*split, "--dry-run")
+        succeed(*split, "--dry-run")
         assert c.listing()["untagged"] == "spread"
-        succeeds(*split)
+        succeed(*split)
         assert parse_slots(c.listing()["shards"][0]["slots"]) == [0, slot_of("default")]
-        assert "Nothing to do" in succeeds(*split)
-        assert "cannot be changed" in refusal("rebalance", "--untagged", "spread", *s)
-        assert [json.loads(succeeds("shard", "find", key, "--json", *s))["shard"] for key in (FAR, TAGGED)] == [0, 1]
+        assert "Nothing to do" in succeed(*split)
+        refuse("cannot be changed", "rebalance", "--untagged", "spread", *s)
+        assert [json.loads(succeed("shard", "find", key, "--json", *s))["shard"] for key in (FAR, TAGGED)] == [0, 1]
         for member in c.nodes:  # also followers, whose MOVED would name a slot of the other shard
             assert Conn(member.cluster_port).call("MGET", FAR, "x") == [None, None]
         check_rules_of_together(c.named("b-1"))
@@ -221,7 +210,7 @@ def test_rebalance_keeps_untagged_keys_together_and_accepts_divided_commands():
         node.call("CONFIG", "SET", "cross-slot", "parts")
         node.call("MSET", *(word for key in (*KEYS, TAGGED) for word in (key, "old")))
         node.call("CONFIG", "SET", "cross-slot", "refuse")
-        assert "Run CONFIG SET cross-slot parts" in refusal(*split)
+        refuse("Run CONFIG SET cross-slot parts", *split)
         node.call("CONFIG", "SET", "cross-slot", "parts")
         assert {slot_of(FAR), slot_of("default")} <= measured_slots(node, "spread")
         assert measured_slots(node, "together") & {0, slot_of(FAR), slot_of("default")} == {0}
@@ -305,8 +294,8 @@ def test_a_deleted_key_is_put_back_from_the_archive():
     s = at(c.nodes[1])
     wait_for("a restore point", lambda: c.call("HF.ARCHIVE", "SYNC"))
     c.call("DEL", FAR)
-    position = succeeds("log", "--key", FAR, "--command", "del", *s).split()[0]
-    succeeds("import", "--before", position, "--match", FAR, *s)
+    position = succeed("log", "--key", FAR, "--command", "del", *s).split()[0]
+    succeed("import", "--before", position, "--match", FAR, *s)
     check_data(c.nodes[1])
 
 
@@ -316,22 +305,22 @@ def test_backups_and_recoveries_keep_the_choice():
     for key in large:  # such a value is imported under a temporary name
         c.call("SET", key, os.urandom(1100_000))
     n_keys = c.call("DBSIZE")
-    succeeds("backup", "--out", path, *s)
-    assert json.loads(succeeds("export", path, "--rdb", f"{c.dir}/all.rdb", "--json"))["keys"] == n_keys
+    succeed("backup", "--out", path, *s)
+    assert json.loads(succeed("export", path, "--rdb", f"{c.dir}/all.rdb", "--json"))["keys"] == n_keys
     c.nodes[1].call("FLUSHDB")
-    succeeds("import", path, "--match", FAR, *s)
+    succeed("import", path, "--match", FAR, *s)
     assert c.call("KEYS", "*") == [FAR.encode()]
-    succeeds("import", path, "--match", "*", *s)
+    succeed("import", path, "--match", "*", *s)
     assert c.call("DBSIZE") == n_keys
     new = Machines(1, processes=2)
     machine = new.machines[0]
-    succeeds("restore", path, "--dir", machine.dir, "--name", machine.name, "--peer-address",
-             f"127.0.0.1:{machine.peer_port}")
+    succeed("restore", path, "--dir", machine.dir, "--name", machine.name, "--peer-address",
+            f"127.0.0.1:{machine.peer_port}")
     with new:
         new.settle_shards(2)
         check_data(new.nodes[1])
     c.nodes[0].stop()
-    succeeds("recover", "--dir", c.nodes[0].dir, "--shards", 2, "--yes")
+    succeed("recover", "--dir", c.nodes[0].dir, "--shards", 2, "--yes")
     c.nodes[0].start()
     wait_for("shard 0 to serve", lambda: c.nodes[1].call("GET", FAR))
     c.settle_shards(2)

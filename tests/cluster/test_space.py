@@ -10,7 +10,7 @@ from harness import Cluster, ReplyError, at, run_tests, tool, wait_for
 from hrana_wire import Refused, Stream
 from kafka_clients import COMMIT, HEARTBEAT, JOIN, SYNC
 from kafka_wire import INIT_PRODUCER_ID, PRODUCE, Kafka, batch
-from replies import as_map, error_of, login, outcome, pipeline, rows
+from replies import as_map, error_of, new_user, outcome, pipeline, rows
 from tiers import QUICK, create_tiered, value
 
 STORAGE_ERROR = 56
@@ -300,7 +300,7 @@ def test_the_largest_topics_and_tables_are_reported():
         assert as_map(conn.call("HF.NODE", 1, "HF.SPACE"))["topics"] == found["topics"]
 
         conn.call("CONFIG", "SET", "topic-max-bytes", 1, "sql-max-bytes", 1)
-        user = login(conn, node, "user", "+@all", "~topic:public", "~table:INDEXED")
+        user = new_user(conn, node, "user", "+@all", "~topic:public", "~table:INDEXED")
         assert names(user, "topics") == ["public"] and names(user, "tables") == ["indexed"]
         for text in (str(space(user)), error_of(user, "HF.PRODUCE", "public", "VALUE", "v"),
                      error_of(user, "SQL.EXEC", "INSERT INTO indexed VALUES (randomblob(10000))")):

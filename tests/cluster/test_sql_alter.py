@@ -4,7 +4,7 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_sql_alter.py [part of a test's
 from archives import Directory, start_archive, wait_archived
 from harness import Cluster, at, run_tests, tool
 from hrana_wire import CLOSE, Stream, execute
-from replies import error_of, login, pipeline, rows
+from replies import error_of, new_user, pipeline, rows
 
 OPTIONS = ["--sql-idle-timeout", "600000", "--sql-transaction-timeout", "600000"]
 ALTER = 'ALTER TABLE `t` ALTER COLUMN "c" TO "c" '
@@ -38,8 +38,8 @@ def test_alter_column_in_every_kind_of_request():
         assert "NOT NULL" in str(replies[-1]) and default() == b"3", replies
 
         for name, pattern in ("rows", "~table:t"), ("schema", "~schema:t"):
-            assert error_of(login(node, node, name, pattern, "+@all"), "SQL.EXEC", ALTER).startswith("SQLITE_AUTH")
-        owner = login(node, node, "owner", "%R~table:t", "~schema:t", "+@all")
+            assert error_of(new_user(node, node, name, pattern, "+@all"), "SQL.EXEC", ALTER).startswith("SQLITE_AUTH")
+        owner = new_user(node, node, "owner", "%R~table:t", "~schema:t", "+@all")
         owner.call("SQL.EXEC", ALTER + "text DEFAULT 4 CHECK (c <> '')")
         assert error_of(owner, "SQL.EXEC", "UPDATE t SET c = c").startswith("SQLITE_AUTH")
         assert rows(node, "SELECT c FROM t") == [[b"7"], [b"1"]]

@@ -10,16 +10,11 @@ from archives import Directory, moment, start_archive, wait_archived
 from harness import HOLDFASTD, Cluster, ReplyError, at, run_tests, tool, wait_for
 from hrana_wire import Stream, refusal
 from releases import old_server
-from replies import login, rows, subscribe
-
-
-def ask(conn, *words):
-    conn.send(*words)
-    return conn.read()
+from replies import answer, new_user, rows, subscribe
 
 
 def fails(conn, prefix, *words):
-    reply = ask(conn, *words)
+    reply = answer(conn, *words)
     assert isinstance(reply, ReplyError) and str(reply).startswith(prefix), (words, reply)
     return str(reply)
 
@@ -28,7 +23,7 @@ def multi(conn, *commands):
     conn.call("MULTI")
     for words in commands:
         conn.call(*words)
-    return ask(conn, "EXEC")
+    return answer(conn, "EXEC")
 
 
 def counted(commands):
@@ -216,7 +211,7 @@ def check_commands(c, conn):
     clerk.call(*insert)
 
     conn.call("CONFIG", "SET", "maxmemory", 1)
-    wait_for("the limit", lambda: str(ask(conn, "SET", "w", 1)).startswith("OOM"))
+    wait_for("the limit", lambda: str(answer(conn, "SET", "w", 1)).startswith("OOM"))
     fails(conn, "OOM", *insert)
     assert str(multi(conn, insert)).startswith("EXECABORT Transaction discarded because of: OOM")
     conn.call(*command("DEL", "data"))
@@ -224,7 +219,7 @@ def check_commands(c, conn):
     assert conn.call("XLEN", "orders") == 2 and conn.call("EXISTS", "data") == 0
 
     conn.call("CONFIG", "SET", "maxmemory", 0, "min-free-disk", "1024gb")
-    wait_for("the full disk", lambda: str(ask(conn, "SET", "w", 1)).startswith("NOSPACE"))
+    wait_for("the full disk", lambda: str(answer(conn, "SET", "w", 1)).startswith("NOSPACE"))
     fails(conn, "NOSPACE", *command("SET", "w", 2))
     fails(conn, "NOSPACE", *txn(("ABSENT", "data"), [command("SET", "w", 2)]))
     assert multi(conn, command("DEL", "w"), ("SQL.EXEC", "DELETE FROM orders"))[1][5] == 2
@@ -301,7 +296,7 @@ def check_what_may_be_queued(c, conn):
         fails(conn, "ERR", *second)
         fails(conn, "EXECABORT", "EXEC")
     assert "cannot be undone" in str(multi(conn, ATOMIC, ("FUNCTION", "FLUSH")))
-    clerk = login(conn, c.nodes[0], "clerk", "+multi", "+exec", "+sql.exec", "+hf.produce", "~table:*", "~topic:*")
+    clerk = new_user(conn, c.nodes[0], "clerk", "+multi", "+exec", "+sql.exec", "+hf.produce", "~table:*", "~topic:*")
     aborts(multi(clerk, ATOMIC, EVENT, order(2)), 3, "sql.exec", "NOPERM")
     assert totals(conn) == (1, 1, 1)
 
@@ -311,9 +306,9 @@ def check_wrappers(c, conn):
     once = [("HF.ONCE", session, seq, "HF.FENCED", "worker", token, *atomic(EVENT, order(2))) for seq in (1, 2)]
     first = conn.call(*once[0])
     assert len(first[1]) == 2 and c.leader().call(*once[0]) == first
-    aborts(ask(conn, *once[1]), 2, "sql.exec", "SQLITE_CONSTRAINT")
+    aborts(answer(conn, *once[1]), 2, "sql.exec", "SQLITE_CONSTRAINT")
     conn.call("SQL.EXEC", "DELETE FROM orders WHERE id = 2")
-    aborts(ask(c.leader().conn(), *once[1]), 2, "sql.exec", "SQLITE_CONSTRAINT")
+    aborts(answer(c.leader().conn(), *once[1]), 2, "sql.exec", "SQLITE_CONSTRAINT")
     replies = multi(conn, atomic(order(2), EVENT, ("INCR", "text")), ("DECR", "count"), order(2))
     aborts(replies[0], 3, "incr", "ERR")
     assert replies[2][5] == 1 and totals(conn) == (2, 2, 2)
@@ -347,7 +342,7 @@ def check_above_maxmemory(c, conn):
     stream, session = Stream(c.followers()[0]), conn.call("HF.SESSION", "OPEN")
     grow, delete = (("EVAL", f"return redis.call('{name}', 'paid')", 0) for name in ("INCR", "DEL"))
     conn.call("CONFIG", "SET", "maxmemory", 1)
-    wait_for("the limit", lambda: str(ask(conn, "SET", "w", 1)).startswith("OOM"))
+    wait_for("the limit", lambda: str(answer(conn, "SET", "w", 1)).startswith("OOM"))
     for statement in "BEGIN", "INSERT INTO accounts VALUES (3, 0)", "COMMIT", "DELETE FROM accounts WHERE id = 1":
         stream.sql(statement)
     assert tool("sql", *at(c.nodes[0]), "DELETE FROM accounts WHERE id = 2")[0] == 0
@@ -364,7 +359,7 @@ def check_above_maxmemory(c, conn):
     replies = multi(conn, ("DEL", "held"), ("EVAL", "redis.call('DEL', 'text') error('no')", 0), order(1))
     assert replies[0] == 1 and str(replies[2]).startswith("SQLITE_CONSTRAINT") and conn.call("EXISTS", "text"), replies
     conn.call("CONFIG", "SET", "maxmemory", 0, "sql-memory", "16mb")
-    wait_for("the end of the limit", lambda: ask(conn, "SET", "w", 1) == "OK")
+    wait_for("the end of the limit", lambda: answer(conn, "SET", "w", 1) == "OK")
     assert conn.call("HF.ONCE", session, 3, *atomic(order(3), EVENT))[0] == 1
     large = ("SQL.EXEC", "INSERT INTO accounts VALUES (1, randomblob(5e7))")
     assert str(multi(conn, EVENT, large)).startswith("SQLITE_NOMEM the request was not executed")
@@ -384,7 +379,7 @@ def check_keys_do_not_wait_for_statements(c, conn):
 
 
 def check_context_of_once(c, conn):
-    clerk = login(conn, c.followers()[0], "scripter", "+@all", "~mine")
+    clerk = new_user(conn, c.followers()[0], "scripter", "+@all", "~mine")
     session = clerk.call("HF.SESSION", "OPEN")
     clerk.call("SELECT", 5)
     clerk.call("HF.ONCE", session, 1, "SET", "mine", 1)
@@ -422,19 +417,19 @@ def test_the_atomic_mode_waits_for_the_end_of_an_upgrade():
             upgrade(node)
         assert tool("transfer", str(new.number), *at(new))[0] == 0
         wait_for("the new leader", lambda: c.leader() is new)
-        conn = login(new.conn(), new, "clerk", "+@all", "~*")
-        for reply in (multi(conn, ATOMIC, ("INCR", "n")), ask(conn, *atomic(("INCR", "n"))),
-                      ask(conn, "SQL.EXEC", "CHANGES", 0, *order(1)[1:])):
+        conn = new_user(new.conn(), new, "clerk", "+@all", "~*")
+        for reply in (multi(conn, ATOMIC, ("INCR", "n")), answer(conn, *atomic(("INCR", "n"))),
+                      answer(conn, "SQL.EXEC", "CHANGES", 0, *order(1)[1:])):
             assert "feature level 6" in str(reply), reply
         wait_for("the refusal through the old node",
-                 lambda: "feature level 6" in str(ask(last.conn(), *atomic(("INCR", "n")))))
+                 lambda: "feature level 6" in str(answer(last.conn(), *atomic(("INCR", "n")))))
         assert conn.call("HF.ONCE", conn.call("HF.SESSION", "OPEN"), 1, "INCR", "n") == 1
         conn.call("EVAL", "redis.call('SET', 'error', redis.pcall('HF.ATOMIC').err)", 0)
         conn.call("SADD", "lots", *range(1000))
         failing = ("SQL.EXEC", "INSERT INTO hf_commands VALUES (?), (?)", '["SPOP", "lots"]', '["INCR", "lots"]')
         assert len(multi(conn, failing, ("SPOP", "lots", 5))[1]) == 5  # the old node must pop the same members
         conn.call("CONFIG", "SET", "maxmemory", 1)
-        wait_for("the limit", lambda: str(ask(conn, "SET", "w", 1)).startswith("OOM"))
+        wait_for("the limit", lambda: str(answer(conn, "SET", "w", 1)).startswith("OOM"))
         assert tool("sql", *at(new), "INSERT INTO orders VALUES (1)")[0] == 0
         assert multi(conn, command("INCR", "n"), ("DEL", "n"))[1] == 1  # as the old node applies it
         c.same_digest()

@@ -14,7 +14,7 @@ from harness import HOLDFASTD, Cluster, Node, at, need_crash_points, run_tests, 
 from node_files import generation
 from operations import SMALL, cut_journals
 from releases import old_server
-from replies import as_map, error_of, login, outcome, pipeline, write_all
+from replies import as_map, error_of, execute_in, new_user, outcome, pipeline, write_all
 
 NUMBERS = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {}) "
 GROW = "INSERT INTO t(data) VALUES (randomblob(3000))"
@@ -24,10 +24,6 @@ def manage(conn, *words):
     return outcome(conn, "SQL.DATABASE", *words)
 
 
-def sql(conn, database, statement):
-    return conn.call("SQL.EXEC", "DATABASE", database, statement)[3]
-
-
 def query(conn, database, statement):
     return conn.call("SQL.QUERY", "DATABASE", database, statement)[3]
 
@@ -35,8 +31,8 @@ def query(conn, database, statement):
 def create(conn, name, n_rows, *options):
     """Each row fills a page."""
     assert manage(conn, "CREATE", name, *options) == "OK"
-    sql(conn, name, "CREATE TABLE t(id INTEGER PRIMARY KEY, n DEFAULT 0, data)")
-    sql(conn, name, NUMBERS.format(n_rows) + "INSERT INTO t(data) SELECT randomblob(3000) FROM n")
+    execute_in(conn, name, "CREATE TABLE t(id INTEGER PRIMARY KEY, n DEFAULT 0, data)")
+    execute_in(conn, name, NUMBERS.format(n_rows) + "INSERT INTO t(data) SELECT randomblob(3000) FROM n")
 
 
 def listing(conn, *options):
@@ -80,7 +76,7 @@ def test_databases_are_created_listed_and_dropped():
         assert "EXECABORT" in str(pipeline(conn, ["MULTI"], ["SQL.DATABASE", "DROP", "t-1"], ["EXEC"])[2])
         assert error_of(conn, "EVAL", "return redis.call('SQL.DATABASE', 'DROP', 't-1')", 0).startswith("ERR")
 
-        sql(conn, "t-1", "CREATE TABLE t(a)")
+        execute_in(conn, "t-1", "CREATE TABLE t(a)")
         conn.call("FLUSHALL")
         assert listing(conn)["t-1"] == {"name": "t-1", "bytes": 8192, "max-bytes": 0}
         assert manage(conn, "DROP", "t-1") == manage(conn, "CREATE", "t-1") == "OK"
@@ -93,7 +89,7 @@ def test_a_tenant_manages_no_database():
     with shared(1) as c, closing(c.leader().conn()) as admin:
         create(admin, "acme", 1, "MAXBYTES", "1mb")
         create(admin, "other", 2)
-        tenant = login(admin, c.leader(), "tenant", "+@all", "~{acme}:*")
+        tenant = new_user(admin, c.leader(), "tenant", "+@all", "~{acme}:*")
         for words in "CREATE new", "DROP other", "DROP acme", "ALTER acme MAXBYTES 0", "LIST", "LIST MATCH other":
             assert manage(tenant, *words.split()).startswith("NOPERM"), words
         assert error_of(tenant, "SQL.IMPORT", "PAGES", 1, 1, "", "DATABASE", "other").startswith("NOPERM")
@@ -102,11 +98,11 @@ def test_a_tenant_manages_no_database():
         wait_for("the sizes", lambda: len(as_map(admin.call("HF.SPACE"))["largest-sql-databases"]) == 3)
         assert [name for name, _ in as_map(tenant.call("HF.SPACE"))["largest-sql-databases"]] == [b"acme"]
 
-        writer = login(admin, c.leader(), "writer", "+@read", "+@write", "~*")
+        writer = new_user(admin, c.leader(), "writer", "+@read", "+@write", "~*")
         assert manage(writer, "DROP", "acme").startswith("NOPERM")
 
-        copier = login(admin, c.leader(), "copier", "+sql.database", "~database:test-*", "%R~{acme}:*",
-                       "%R~{other}:database", "%R~{other}:table:t")
+        copier = new_user(admin, c.leader(), "copier", "+sql.database", "~database:test-*", "%R~{acme}:*",
+                          "%R~{other}:database", "%R~{other}:table:t")
         assert manage(copier, "CREATE", "test-1", "FROM", "acme") == "OK"
         for source in "other", "default":
             assert manage(copier, "CREATE", "test-2", "FROM", source).startswith("NOPERM")
@@ -123,7 +119,7 @@ def test_size_limits_and_a_full_disk():
         create(conn, "free", 50)
         assert grow_until_refused(conn, "small").startswith("SQLITE_FULL the database cannot grow beyond its MAXBYTES")
         assert listing(conn)["small"] == {"name": "small", "bytes": 102400, "max-bytes": 102400}
-        sql(conn, "free", GROW)
+        execute_in(conn, "free", GROW)
         series = 'holdfast_space_sql_database_bytes{database="small"} 102400'
         wait_for("the final size", lambda: series in node.http("/metrics")[1])  # the warning begins a page earlier
         assert "warning: SQL database 'small' cannot grow" in tool("status", *at(node))[1]
@@ -136,13 +132,13 @@ def test_size_limits_and_a_full_disk():
         assert error_of(conn, "SQL.IMPORT", "PAGES", 1, 26, page, "DATABASE", "small").startswith("SQLITE_FULL")
 
         assert manage(conn, "ALTER", "small", "MAXBYTES", 1) == "OK"
-        sql(conn, "small", "DELETE FROM t WHERE id > 5")
-        sql(conn, "small", GROW)
+        execute_in(conn, "small", "DELETE FROM t WHERE id > 5")
+        execute_in(conn, "small", GROW)
         assert manage(conn, "ALTER", "small", "MAXBYTES", "100kb") == "OK"
         wait_for("the end of the warning", lambda: node.counter("space_full_sql_databases") == 0)
-        sql(conn, "small", "CREATE TRIGGER grow AFTER DELETE ON t BEGIN UPDATE t SET n = zeroblob(5e6); END")
+        execute_in(conn, "small", "CREATE TRIGGER grow AFTER DELETE ON t BEGIN UPDATE t SET n = zeroblob(5e6); END")
         assert error_of(conn, "SQL.EXEC", "DATABASE", "small", "DELETE FROM t WHERE id = 1").startswith("SQLITE_FULL")
-        sql(conn, "small", "DROP TRIGGER grow")
+        execute_in(conn, "small", "DROP TRIGGER grow")
 
         conn.call("CONFIG", "SET", "sql-max-bytes", "400kb")
         assert manage(conn, "ALTER", "small", "MAXBYTES", 0) == "OK"
@@ -184,7 +180,7 @@ def copy_beside_transfers(node, source, name):
         with closing(node.conn()) as conn:
             for i in range(1 << 30):
                 ids = 1 + i % 400, 900 - i % 400
-                sql(conn, source, f"UPDATE t SET n = n + iif(id < 500, 1, -1) WHERE id IN {ids}")
+                execute_in(conn, source, f"UPDATE t SET n = n + iif(id < 500, 1, -1) WHERE id IN {ids}")
                 if is_over.is_set():
                     return
     with ThreadPoolExecutor(2) as pool, closing(node.conn()) as conn:
@@ -222,7 +218,7 @@ def test_copies_survive_a_failover_and_reach_a_lagging_member_and_a_backup():
         c.settle()
         assert list(listing(survivor)) == ["default", "first", "source"]
         assert error_of(survivor, "SQL.QUERY", "DATABASE", "second", "SELECT 1").startswith("NODATABASE")
-        sql(survivor, "source", GROW)
+        execute_in(survivor, "source", GROW)
         assert manage(survivor, "CREATE", "second", "FROM", "source") == manage(survivor, "DROP", "source") == "OK"
 
         before = generation(doomed)

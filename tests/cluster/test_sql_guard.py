@@ -9,7 +9,7 @@ import resource
 import urllib.request
 
 from harness import PATIENCE, Cluster, ReplyError, Skip, at, run_tests, tool, wait_for
-from replies import error_of, login, rows
+from replies import error_of, new_user, rows
 
 # RAISE with an expression needs SQLite 3.47.
 NEW_SYNTAX = "CREATE TRIGGER modern AFTER DELETE ON t BEGIN SELECT RAISE(ABORT, 'row ' || old.x); END"
@@ -39,11 +39,11 @@ def test_permissions_and_audit_log():
         admin.call("SQL.EXEC", "CREATE TABLE salaries (amount)")
         assert admin.call("SQL.EXEC", "PRAGMA journal_mode = WAL")[3] == [[b"delete"]]
 
-        keys_only = login(admin, follower, "keys", "~shop:*", "+@all")
+        keys_only = new_user(admin, follower, "keys", "~shop:*", "+@all")
         assert error_of(keys_only, "SQL.QUERY", "SELECT * FROM orders") == 'SQLITE_AUTH no permission to read "Orders"'
         assert "change the schema" in error_of(keys_only, "SQL.EXEC", "CREATE TABLE shop (a)")
 
-        shop = login(admin, follower, "shop", "~table:orders", "+@read", "+@write", "+@transaction")
+        shop = new_user(admin, follower, "shop", "~table:orders", "+@read", "+@write", "+@transaction")
         insert = "INSERT INTO orders VALUES ('private')"
         shop.call("SQL.EXEC", insert)
         assert rows(shop, "SELECT count(*) FROM orders") == [[1]]
@@ -55,7 +55,7 @@ def test_permissions_and_audit_log():
 
         admin.call("ACL", "SETUSER", "shop", "resetkeys", "%R~table:orders", "~table:shop_*", "~schema:shop_*")
         assert error_of(shop, "SQL.EXEC", insert) == 'SQLITE_AUTH no permission to write to "Orders"'
-        login(admin, follower, "reports", "%R~table:*", "+@read")
+        new_user(admin, follower, "reports", "%R~table:*", "+@read")
         assert over_http(follower, "reports", execute("SELECT * FROM salaries"), execute("DELETE FROM orders")) == [
             None, "SQLITE_AUTH"]
         script = "CREATE VIEW shop_view AS SELECT 'private; DROP TABLE x'; DROP VIEW shop_view"
@@ -87,9 +87,9 @@ def test_permissions_and_audit_log():
 def test_indexes_and_triggers_cannot_take_the_names_of_other_users():
     with Cluster(1) as c:
         node = c.node(1)
-        login(node, node, "migrations", "~table:*", "~schema:*", "+@all")
-        app = login(node, node, "app", "~table:own", "~schema:own", "~schema:orders_old", "+@all")
-        shop = login(node, node, "shop", "~table:orders", "~schema:orders", "+@all")
+        new_user(node, node, "migrations", "~table:*", "~schema:*", "+@all")
+        app = new_user(node, node, "app", "~table:own", "~schema:own", "~schema:orders_old", "+@all")
+        shop = new_user(node, node, "shop", "~table:orders", "~schema:orders", "+@all")
         app.call("SQL.EXEC", "CREATE TABLE own (a UNIQUE)")
         for name in "orders", "Orders_item_key":
             for sql in f"CREATE INDEX {name} ON own (a)", f"CREATE TRIGGER {name} DELETE ON own BEGIN SELECT 1; END":

@@ -16,7 +16,7 @@ from hrana_wire import Stream, execute
 from newer_sqlite import newer_environment
 from operations import lead
 from releases import level, old_server
-from replies import checked_pipeline, error_of, login, rows, write_all
+from replies import checked_pipeline, error_of, new_user, rows, write_all
 from shards import Sharded
 from tool_runs import sql
 
@@ -63,7 +63,7 @@ def test_the_first_use_after_a_change_of_the_library_is_right():
         schema = rows(node, "SELECT * FROM sqlite_master")
         restart(node, True)
         assert rows(node, "SELECT count(*) FROM plain") == [[0]] and metric(node, "index_verifications_total") == 0
-        reader = login(node, node, "reader", "+sql.query", "%R~*")
+        reader = new_user(node, node, "reader", "+sql.query", "%R~*")
         assert rows(reader, "DATABASE", "query", FIND) == [[1]]
         assert metric(node, "index_rebuilds_total") == 3
         assert "UNIQUE" in error_of(node, "SQL.EXEC", "DATABASE", "insert", f"INSERT INTO e VALUES ({ODD}, 2)")
@@ -220,8 +220,8 @@ def test_a_rebuild_is_exempt_from_the_limits():
         error_of(node, "SQL.EXEC", "DATABASE", "big", "DELETE FROM absent")  # it starts the rebuild
         assert check(node) == []
         query = "DATABASE", "big", "PRAGMA integrity_check(e)"
-        assert rows(login(node, node, "checker", "+sql.query", "+hf.check", "%R~*"), *query) == OK
-        assert "timeout" in error_of(login(node, node, "reader", "+sql.query", "%R~*"), "SQL.QUERY", *query)
+        assert rows(new_user(node, node, "checker", "+sql.query", "+hf.check", "%R~*"), *query) == OK
+        assert "timeout" in error_of(new_user(node, node, "reader", "+sql.query", "%R~*"), "SQL.QUERY", *query)
         node.call("CONFIG", "SET", "sql-statement-timeout", 600000)
         assert metric(node, "index_rebuilds_total") == 1
         assert rows(node, "DATABASE", "big", FIND) == [[100000]]

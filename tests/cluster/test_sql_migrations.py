@@ -5,7 +5,7 @@ import itertools
 
 from harness import Cluster, at, run_tests, tool
 from hrana_wire import CLOSE, Stream, execute, refusal
-from replies import error_of, login, rows
+from replies import error_of, new_user, rows
 
 OFF, ON = "PRAGMA foreign_keys = OFF", "PRAGMA foreign_keys = ON"
 numbers = itertools.count()
@@ -64,8 +64,8 @@ def test_the_pragma_outlasts_its_stream_its_node_and_the_leader():
 def test_only_drop_table_of_the_same_user_is_affected():
     with Cluster(1).with_sql() as c:
         node = c.node(1)
-        login(node, node, "other", "~*", "+@all")
-        reader = login(node, node, "reader", "%R~*", "+@all")
+        new_user(node, node, "other", "~*", "+@all")
+        reader = new_user(node, node, "reader", "%R~*", "+@all")
         name = family(node)
         send(node, OFF)
         assert refusal(send, node, f"INSERT INTO {name}_child VALUES (2, 2)")[1] == "SQLITE_CONSTRAINT"

@@ -8,7 +8,7 @@ import threading
 
 from harness import HOLDFASTD, Cluster, ReplyError, run_tests, wait_for
 from releases import NEW_LEVEL, level, old_server
-from replies import answer, checked_pipeline, error_of, login, pipeline, write_all
+from replies import answer, checked_pipeline, error_of, new_user, pipeline, write_all
 
 ENDLESS = "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x FROM c) SELECT x FROM c WHERE x = 0"
 # No time limit ends a wait that a test does not expect.
@@ -128,7 +128,7 @@ def test_permissions_and_logs_name_the_database():
         admin.call("SQL.EXEC", "CREATE TABLE t(n)")
 
         def user(name, *patterns):
-            return login(admin, node, name, "+@read", "+@write", "+@transaction", *patterns)
+            return new_user(admin, node, name, "+@read", "+@write", "+@transaction", *patterns)
 
         def code(conn, words):
             return error_of(conn, *words).split()[0]

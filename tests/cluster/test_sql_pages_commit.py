@@ -11,7 +11,7 @@ import restores
 import tenants
 from harness import Cluster, ReplyError, only_in_full, run_tests, wait_for
 from hrana_wire import Stream, execute
-from replies import checked_pipeline, error_of, login, outcome, pipeline, rows
+from replies import checked_pipeline, error_of, new_user, outcome, pipeline, rows
 from shards import Sharded
 from sql_pages import PAGE_BYTES, Pages, differences, file_of, from_image, to_image
 
@@ -166,8 +166,8 @@ def test_permissions_and_pauses():
     with Cluster(1, PATIENT) as c:
         node = c.settle()
         admin = with_table(node.conn())
-        w = Writer(login(admin.conn, node, "app", "+sql.pages", "+sql.exec", "+hf.session", "+incr", "~table:*",
-                         "~schema:*", "~own"))
+        w = Writer(new_user(admin.conn, node, "app", "+sql.pages", "+sql.exec", "+hf.session", "+incr", "~table:*",
+                            "~schema:*", "~own"))
         w.run(INSERT, "INCR own")
         w.fails("NOPERM", INSERT, "INCR own", "INCR other")
         assert error_of(w.conn, *w.prepare(INSERT)[:8], admin.session, 2, 0).startswith("NOPERM")
@@ -219,7 +219,7 @@ def test_a_user_with_many_locks_leaves_some_for_others():
         node = c.settle()
         w, names = with_table(node.conn()), [f"d{i}" for i in range(1030)]
         checked_pipeline(w.conn, [("SQL.DATABASE", "CREATE", name) for name in names])
-        greedy = login(w.conn, node, "greedy", "+@all", "~*")
+        greedy = new_user(w.conn, node, "greedy", "+@all", "~*")
         begun = checked_pipeline(greedy, [("SQL.PAGES", "BEGIN", name) for name in names])
         replies = pipeline(greedy, *(("SQL.PAGES", "LOCK", name, b[0], 0) for name, b in zip(names, begun)))
         assert [str(reply).split()[0] for reply in replies] == ["[1,"] * 1024 + ["OVERLOADED"] * 6

@@ -7,24 +7,13 @@ import struct
 
 import tenants
 from extension import Program, uri
-from harness import Cluster, ReplyError, at, only_in_full, run_tests, tool, wait_for
+from harness import Cluster, at, only_in_full, run_tests, tool, wait_for
 from hrana_wire import Stream
+from replies import error_of
 from sql_pages import PAGE_BYTES, Pages, differences, size_of
+from tool_runs import succeed
 
 FILL = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ?) INSERT INTO t(v) SELECT randomblob(3900) FROM n"
-
-
-def succeed(*args):
-    code, out, errors = tool(*args)
-    assert code == 0, (args, out, errors)
-    return out
-
-
-def error_of(node, *args):
-    try:
-        return f"no error: {node.call(*args)}"
-    except ReplyError as e:
-        return str(e)
 
 
 def size(node, database="default"):

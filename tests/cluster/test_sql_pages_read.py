@@ -18,7 +18,7 @@ from harness import HOLDFASTD, SUITE, Cluster, Conn, at, only_in_full, run_tests
 from operations import SMALL, fill, lead
 from relay import Relays
 from releases import LAST_LEVEL, old_server
-from replies import checked_pipeline, error_of, login, outcome, pipeline
+from replies import checked_pipeline, error_of, new_user, outcome, pipeline
 from shards import SLOTS, Sharded
 from sql_pages import PAGE_BYTES, Pages, differences, file_of, size_of, to_image
 
@@ -267,18 +267,18 @@ def test_pages_need_their_own_permission_and_all_tables():
             ("app", "%R~{app}:database %R~{app}:table:* +sql.query +sql.pages", "r"),
             ("app", "~{app}:database ~{app}:table:* +@all", "r"),
             ("app", "~{app}:* +@all", "rw")]):
-        client = Pages(login(node, node, f"user{n}", *rules.split()), name)
+        client = Pages(new_user(node, node, f"user{n}", *rules.split()), name)
         for letter, requests in ("r", READS), ("w", WRITES):
             for words in requests:
                 assert ("NOPERM" not in str(outcome(client, *words))) == (letter in expected), (rules, words)
-    assert "'sql.query'" in error_of(Pages(login(node, node, "lacking", "~*", "+sql.pages")), "BEGIN")
+    assert "'sql.query'" in error_of(Pages(new_user(node, node, "lacking", "~*", "+sql.pages")), "BEGIN")
 
 
 def test_a_snapshot_outlasts_neither_its_permission_nor_its_login():
     c = cluster()
     node = c.followers()[0]
     secret, public = Database(node, "secret", 1), Database(node, "public", 1)
-    conn = login(node, node, "revoked", "~*", "+@all")
+    conn = new_user(node, node, "revoked", "~*", "+@all")
     version = Pages(conn, secret.name).begin().version
     node.call("ACL", "SETUSER", "revoked", "resetkeys", "~{public}:*")
     public.client().begin()
@@ -357,7 +357,7 @@ def test_top_and_the_metrics_count_the_pages():
 def test_a_rate_limit_delays_reads_but_not_under_the_lock():
     node = cluster().leader()
     db = Database(node, "limited")
-    client = Pages(login(node, node, "limited", "~*", "+@all", "byte-rate=20000"), db.name)
+    client = Pages(new_user(node, node, "limited", "~*", "+@all", "byte-rate=20000"), db.name)
     version = client.begin().version
     assert client.lock(version)[0]
     client.read(version, 1, 50)
@@ -397,7 +397,7 @@ def test_a_user_with_too_many_snapshots_loses_only_its_own():
     with Cluster(1, PATIENT) as c:
         node = c.settle()
         db = Database(node, "default")
-        early, late = (Pages(login(node, node, "modest", "~*", "+@all")) for _ in range(2))
+        early, late = (Pages(new_user(node, node, "modest", "~*", "+@all")) for _ in range(2))
         version, pages = early.begin().version, db.export()
         db.run(*[REWRITE + " WHERE rowid <= 70"] * 4)
         greedy = [db.client() for _ in range(100)]

@@ -13,7 +13,7 @@ AUTOCOMMIT, OPEN_READ, ABORTED = 0, 2, 3
 NEW_STREAM = bytes(50)
 
 
-def pipeline(stream, *statements):
+def request_of(stream, *statements):
     steps = (b"\0\0" + struct.pack("<II", 0, len(sql)) + sql.encode() + bytes(4) for sql in statements)
     return b"\1\0" + stream + b"".join(steps)
 
@@ -34,7 +34,7 @@ def parse(results):
 
 
 def run(conn, stream, *statements):
-    return parse(conn.call("SQL.RUN", pipeline(stream, *statements)))
+    return parse(conn.call("SQL.RUN", request_of(stream, *statements)))
 
 
 def value(reply):
@@ -57,7 +57,7 @@ def test_queries_run_on_any_node_at_every_level():
 
         # A request that turns out to write keeps its place between the reads around it.
         count = ("SQL.QUERY", "SELECT count(*) FROM t")
-        hidden_write = pipeline(NEW_STREAM, "WITH v AS (SELECT 1) INSERT INTO t SELECT * FROM v")
+        hidden_write = request_of(NEW_STREAM, "WITH v AS (SELECT 1) INSERT INTO t SELECT * FROM v")
         commands = [count, ("SQL.QUERY", COUNTING), count, ("SQL.RUN", hidden_write), count, ("GET", "k"), count]
         reader.raw(b"".join(reader.encode(*command) for command in commands))
         replies = [reader.read() for _ in commands]
@@ -164,7 +164,7 @@ def test_statements_are_readable_in_the_slow_log_and_monitor():
         assert "SQL tables" not in tool("status", *at(node))[1]
         conn.call("CONFIG", "SET", "slowlog-log-slower-than", 0)
         monitor.call("MONITOR")
-        conn.call("SQL.RUN", pipeline(NEW_STREAM, "CREATE TABLE t(n)", long))
+        conn.call("SQL.RUN", request_of(NEW_STREAM, "CREATE TABLE t(n)", long))
         assert monitor.read().endswith(f'"SQL.RUN" "CREATE TABLE t(n)" "{long}"')
         assert conn.call("SLOWLOG", "GET", 1)[0][3] == [b"SQL.RUN", b"CREATE TABLE t(n)", long.encode()]
         assert metric(node, "sql_database_bytes") == 2 * 4096

@@ -7,7 +7,7 @@ from archives import Directory, start_archive, wait_archived
 from harness import HOLDFASTD, Cluster, at, run_tests, tool, wait_for
 from hrana_wire import Stream, execute
 from releases import level, old_server
-from replies import error_of, login, outcome, pipeline, rows
+from replies import error_of, new_user, outcome, pipeline, rows
 from shards import Sharded
 
 INCR = "return redis.call('INCR', KEYS[1])"
@@ -69,7 +69,7 @@ def check_calls(c, conn):
 
 
 def check_permissions(c, conn):
-    clerk = login(conn, c.followers()[0], "clerk", "+@all", "-fcall", "-del", "~table:*", "~n")
+    clerk = new_user(conn, c.followers()[0], "clerk", "+@all", "-fcall", "-del", "~table:*", "~n")
     clerk.call(*insert(("EVAL", INCR, 1, "n")))
     hidden = ("EVAL", "redis.call('INCR', 'secret')", 0)
     for words in ("FCALL", "f", 1, "n"), ("EVAL", INCR, 1, "secret"), ("EVAL", "redis.call('DEL', 'n')", 0), hidden:

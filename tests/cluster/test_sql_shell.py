@@ -17,7 +17,7 @@ from shells import CLEAN, TOOL, Terminal, tool  # noqa: E402
 ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n"
 
 
-def sql(node, *args, stdin=None):
+def run_sql(node, *args, stdin=None):
     """The output of a run that must succeed."""
     code, out, err = tool("sql", *at(node), *args, stdin=stdin)
     assert (code, err) == (0, ""), (code, out, err)
@@ -26,13 +26,13 @@ def sql(node, *args, stdin=None):
 
 def check_formats(node):
     query = "SELECT 1 AS n, 0.1 + 0.2 AS r, 1e20 AS e, NULL AS z, x'00ff' AS b, '=A1' AS f, '日本' || char(27, 10) AS t"
-    assert json.loads(sql(node, "--json", query)) == [
+    assert json.loads(run_sql(node, "--json", query)) == [
         {"n": 1, "r": 0.1 + 0.2, "e": 1e20, "z": None, "b": {"hex": "00ff"}, "f": "=A1", "t": "日本\x1b\n"}]
-    assert sql(node, "--csv", "--header", "SELECT -1 AS a, '=A1' AS b, 'x,\"' AS c") == 'a,b,c\n-1,"\'=A1","x,"""\n'
-    assert sql(node, "--table", query).splitlines()[1:4:2] == [
+    assert run_sql(node, "--csv", "--header", "SELECT -1 AS a, '=A1' AS b, 'x,\"' AS c") == 'a,b,c\n-1,"\'=A1","x,"""\n'
+    assert run_sql(node, "--table", query).splitlines()[1:4:2] == [
         "| n | r                   | e       | z    | b       | f   | t          |",
         "| 1 | 0.30000000000000004 | 1.0e+20 | NULL | x'00ff' | =A1 | 日本\\x1b\\n |"]
-    assert sql(node, ".mode json\nSELECT 1 WHERE 0;\n.mode list\n.head on\nSELECT 2.0 AS a") == "[]\na\n2.0\n"
+    assert run_sql(node, ".mode json\nSELECT 1 WHERE 0;\n.mode list\n.head on\nSELECT 2.0 AS a") == "[]\na\n2.0\n"
 
 
 def check_dump(node):
@@ -43,12 +43,12 @@ def check_dump(node):
         CREATE TRIGGER copy AFTER INSERT ON "a;b" BEGIN\n\tINSERT INTO log VALUES(';'); END""")
     values = ["it's;\n.quit\n-- x", "a\rb", None, 1.5, b"\x00;", *range(2500)]
     db.executemany('INSERT INTO "a;b"(v) VALUES(?)', [(v,) for v in values])
-    sql(node, stdin=b"\xef\xbb\xbf" + "\r\n".join(db.iterdump()).encode())
-    assert [r["v"] for r in json.loads(sql(node, "--json", 'SELECT v FROM "a;b" ORDER BY id'))] == [
+    run_sql(node, stdin=b"\xef\xbb\xbf" + "\r\n".join(db.iterdump()).encode())
+    assert [r["v"] for r in json.loads(run_sql(node, "--json", 'SELECT v FROM "a;b" ORDER BY id'))] == [
         {"hex": v.hex()} if isinstance(v, bytes) else v for v in values]
-    assert sql(node, ".tables") == "a;b\nfew\nlog\n" and sql(node, ".indexes A%") == "by_v\n"
-    assert sql(node, ".schema a;b").endswith("BEGIN\n\tINSERT INTO log VALUES(';'); END;\n")
-    assert sql(node, stdin="SELECT count(*)\r\nFROM log".encode("utf-16")) == f"{len(values)}\n"
+    assert run_sql(node, ".tables") == "a;b\nfew\nlog\n" and run_sql(node, ".indexes A%") == "by_v\n"
+    assert run_sql(node, ".schema a;b").endswith("BEGIN\n\tINSERT INTO log VALUES(';'); END;\n")
+    assert run_sql(node, stdin="SELECT count(*)\r\nFROM log".encode("utf-16")) == f"{len(values)}\n"
 
 
 def check_saved_files(node, folder):
@@ -70,11 +70,11 @@ DROP TABLE saved"""
              (script + ";\n\x1a").replace("\n", "\r\n").encode("utf-16"),
              (parts[0].rstrip() + parts[1]).encode()]
     for content in files:
-        assert sql(node, stdin=content) == rows, content
+        assert run_sql(node, stdin=content) == rows, content
     with open(path, "wb") as f:
         f.write(files[2])
-    assert sql(node, stdin=f'.read "{path}"\r\n'.encode()) == rows
-    assert sql(node, "\n".join(parts).replace("\n", "\r\n")) == rows
+    assert run_sql(node, stdin=f'.read "{path}"\r\n'.encode()) == rows
+    assert run_sql(node, "\n".join(parts).replace("\n", "\r\n")) == rows
     code, _, err = tool("sql", *at(node), stdin=b"\xef\xbb\xbf\r\nSELECT 'a\r\nb';\r\n\r\nSELECT nothing_here")
     assert code == 1 and "line 5: no such column" in err, err
 
@@ -97,8 +97,8 @@ def check_errors(node, folder):
     def fails(script, message):
         code, _, err = tool("sql", *at(node), stdin=script.encode())
         assert code == 1 and message in err and "\x1b" not in err, (script, code, err)
-        return sql(node, "SELECT group_concat(n) FROM u; DELETE FROM u").strip()
-    sql(node, "CREATE TABLE u(n INTEGER PRIMARY KEY)")
+        return run_sql(node, "SELECT group_concat(n) FROM u; DELETE FROM u").strip()
+    run_sql(node, "CREATE TABLE u(n INTEGER PRIMARY KEY)")
     twice = "INSERT INTO u VALUES(1);\n-- again\nINSERT INTO u\nVALUES(1); INSERT INTO u VALUES(2);\n"
     assert fails(twice, "line 3: UNIQUE constraint failed: u.n (SQLITE_CONSTRAINT) in: INSERT INTO u") == "1"
     assert fails(".bail off\n" + twice, "line 4: UNIQUE") == "1,2"
@@ -143,8 +143,8 @@ def check_terminal(node, home):
 
 def check_backup(node, folder):
     path = os.path.join(folder, "b.zst")
-    sql(node, "CREATE TABLE keys(name); INSERT INTO keys VALUES('k'); CREATE VIRTUAL TABLE notes USING fts5(body);"
-              "INSERT INTO notes VALUES('red fox')")
+    run_sql(node, "CREATE TABLE keys(name); INSERT INTO keys VALUES('k'); CREATE VIRTUAL TABLE notes USING fts5(body);"
+            "INSERT INTO notes VALUES('red fox')")
     node.call("SET", "k", "v")
     assert tool("backup", *at(node), "--quiet", "--out", path)[0] == 0
     assert tool("sql", path, "--quiet", "SELECT value FROM tables.keys JOIN strings ON key = name;"
@@ -157,8 +157,8 @@ def check_bench(node):
     for way in (), ("--hrana",), ("--hrana", "--level", "bounded 5000", "-P", "2"):
         code, out, err = tool("bench", *at(node), "--json", "-t", "sql", "-n", "20", "-c", "2", "-r", "50", *way)
         assert code == 0 and [json.loads(line)["ok"] for line in out.splitlines()] == [20] * 3, (out, err)
-    assert sql(node, "SELECT count(*), min(length(data)) FROM bench_inserts;"
-                     "SELECT count(*), max(data GLOB '*[g-z]*') FROM bench_rows") == "60|100\n50|1\n"
+    assert run_sql(node, "SELECT count(*), min(length(data)) FROM bench_inserts;"
+                   "SELECT count(*), max(data GLOB '*[g-z]*') FROM bench_rows") == "60|100\n50|1\n"
     code, out, _ = tool("bench", *at(node), "--hrana", "-n", "3", "-c", "1", "SQL.QUERY", 'SELECT * FROM "no{n}"')
     assert code == 1 and "3 errors SQLITE_ERROR, the first: SQLITE_ERROR no such table: no000" in out, out
     assert tool("bench", *at(node), "--hrana", "-t", "get")[0] == 2
@@ -223,7 +223,7 @@ def test_a_failover_is_survived_or_reported():
         assert code == 1 and "TRANSACTION_ABORTED" in err, err
         code, err = idle.end("INSERT INTO t VALUES('kept');")
         assert code == 0 and "now connected to" in err, err
-        assert sql(other, "SELECT * FROM t") == "kept\n"
+        assert run_sql(other, "SELECT * FROM t") == "kept\n"
 
 
 if __name__ == "__main__":

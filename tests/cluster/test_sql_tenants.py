@@ -33,7 +33,7 @@ def execute(node, database, *statements):
         node.call("SQL.EXEC", "DATABASE", database, statement)
 
 
-def rows(node, database, query):
+def select(node, database, query):
     found = node.call("SQL.QUERY", "DATABASE", database, query)[3]
     return [tuple(v.decode() if isinstance(v, bytes) else v for v in row) for row in found]
 
@@ -97,12 +97,12 @@ def check_bench(node):
     run(node, "bench", "--sql-database", "bolt", "-t", "sql", "-n", 5, "-c", 1, "-r", 10)
     run(node, "bench", "--sql-database", "bolt", "-t", "sqlinsert", "-n", 5, "-c", 1, "--hrana")
     run(node, "bench", "--sql-database", "bolt", "-n", 1, "-c", 1, "SQL.QUERY", "DATABASE", "acme", "SELECT * FROM t")
-    assert rows(node, "bolt", "SELECT count(*) FROM bench_inserts") == [(10,)] and run(node, "sql", ".tables") == ""
+    assert select(node, "bolt", "SELECT count(*) FROM bench_inserts") == [(10,)] and run(node, "sql", ".tables") == ""
 
 
 def check_compact(node):
     def free_pages():
-        return [rows(node, name, "PRAGMA freelist_count") != [(0,)] for name in ("acme", "bolt", "default")]
+        return [select(node, name, "PRAGMA freelist_count") != [(0,)] for name in ("acme", "bolt", "default")]
 
     for name in ("acme", "bolt", "default"):
         execute(node, name, "CREATE TABLE junk AS SELECT randomblob(50000)", "DROP TABLE junk")
@@ -129,17 +129,18 @@ def check_files(node, folder):
     assert "would create the database absent" in run(node, "import", out, "--sql-database", "absent", "--dry-run")
     assert listed(node, "absent") == {}
     assert "created the database absent" in run(node, "import", out, "--sql-database", "absent")
-    assert rows(node, "absent", "SELECT v FROM t") == [("of acme",)]
+    assert select(node, "absent", "SELECT v FROM t") == [("of acme",)]
     node.call("SQL.DATABASE", "DROP", "absent")
     assert "--existing replace" in refused(node, "import", out, "--sql-database", "bolt")
     run(node, "import", out, "--sql-database", "bolt", "--existing", "replace")
-    assert rows(node, "bolt", "SELECT v FROM t") == [("of acme",)] and run(node, "sql", ".tables") == ""
+    assert select(node, "bolt", "SELECT v FROM t") == [("of acme",)] and run(node, "sql", ".tables") == ""
     refused(node, "export", "--rdb", out, "--sql-database", "acme", code=2)
 
     for options in ([], ["--stale"]):  # a database without pages, read directly and from a copy of the state
         run(node, "export", "--sqlite", out, "--force", "--sql-database", "many-0000", *options)
         run(node, "import", out, "--sql-database", "bolt", "--existing", "replace")
-        assert file_rows(out, "SELECT * FROM sqlite_schema") == rows(node, "bolt", "SELECT * FROM sqlite_schema") == []
+        assert file_rows(out, "SELECT * FROM sqlite_schema") == \
+            select(node, "bolt", "SELECT * FROM sqlite_schema") == []
 
 
 def check_export_during_writes(node, folder):
@@ -204,9 +205,9 @@ def check_backup(node, folder):
     run(node, "export", backup, "--sqlite", out, "--sql-database", "bolt")
     assert file_rows(out, "SELECT sum(v) FROM t") == [(4,)]
     run(node, "import", backup, "--sql-database", "bolt", "--table", "t")
-    assert rows(node, "bolt", "SELECT sum(v) FROM t") == [(13,)]
+    assert select(node, "bolt", "SELECT sum(v) FROM t") == [(13,)]
     run(node, "database", "create", "saved", backup, "--from", "bolt")
-    assert rows(node, "saved", "SELECT sum(v) FROM t") == [(4,)]
+    assert select(node, "saved", "SELECT sum(v) FROM t") == [(4,)]
     for words in (["sql", backup, "SELECT 1"], ["export", backup, "--sqlite", out, "--force"], ["import", backup],
                   ["import", backup, "--table", "t"]):
         assert "no SQL database 'absent'" in refused(node, *words, "--sql-database", "absent")
@@ -231,24 +232,24 @@ def check_moments(node):
     run(node, "database", "create", "now", "--from", "acme")
     run(node, "database", "create", "then", "--from", "acme", "--before", second, "--max-bytes", "2mb")
     assert "exists" in refused(node, "database", "create", "then", "--from", "acme", "--before", second)
-    assert [rows(node, name, "SELECT sum(v) FROM t") for name in ("now", "then")] == [[(3,)], [(1,)]]
+    assert [select(node, name, "SELECT sum(v) FROM t") for name in ("now", "then")] == [[(3,)], [(1,)]]
     assert listed(node, "then") == {"then": 2 << 20}
 
     assert "--existing replace" in refused(node, "import", "--sql-database", "acme", "--before", second)
     run(node, "import", "--sql-database", "acme", "--before", second, "--existing", "replace")
-    assert [rows(node, name, "SELECT sum(v) FROM t") for name in ("acme", "now", "bolt")] == [[(1,)], [(3,)], [(13,)]]
+    assert [select(node, name, "SELECT sum(v) FROM t") for name in ("acme", "now", "bolt")] == [[(1,)], [(3,)], [(13,)]]
 
     run(node, "database", "drop", "acme", "--yes")
     dropped = position_of(node, "acme", "DROP acme")
     run(node, "import", "--sql-database", "acme", "--before", dropped, "--dry-run")
     assert listed(node, "acme") == {}
     run(node, "import", "--sql-database", "acme", "--before", dropped)
-    assert rows(node, "acme", "SELECT v FROM t") == [(1,)] and listed(node, "acme") == {"acme": 1 << 20}
+    assert select(node, "acme", "SELECT v FROM t") == [(1,)] and listed(node, "acme") == {"acme": 1 << 20}
 
     before_any_page = position_of(node, "acme", "CREATE TABLE")
     run(node, "import", "--sql-database", "acme", "--before", before_any_page, "--existing", "replace")
     execute(node, "acme", "CREATE TABLE t AS SELECT 'é' AS v")
-    assert rows(node, "acme", "SELECT * FROM t, pragma_integrity_check") == [("é", "ok")]
+    assert select(node, "acme", "SELECT * FROM t, pragma_integrity_check") == [("é", "ok")]
 
 
 def test_one_database_is_restored_and_copied():
@@ -262,7 +263,7 @@ def test_one_database_is_restored_and_copied():
         check_log(node)
         check_backup(node, c.dir)
         check_moments(node)
-        assert rows(node, "default", "SELECT v FROM t") == [(1,)]
+        assert select(node, "default", "SELECT v FROM t") == [(1,)]
 
 
 # ---- migrations ----------------------------------------------------------------------------------------------------
@@ -306,7 +307,7 @@ def migrate(node, *args, code=0):
 
 
 def applied(node, database):
-    return [name for name, in rows(node, database, "SELECT name FROM holdfast_migrations ORDER BY name")]
+    return [name for name, in select(node, database, "SELECT name FROM holdfast_migrations ORDER BY name")]
 
 
 def check_failures_and_reruns(node, folder):
@@ -316,7 +317,7 @@ def check_failures_and_reruns(node, folder):
     report = migrate(node, "m-*", f"{folder}/prisma", "--dry-run")
     assert sorted(p["database"] for p in report["pending"] if p["migrations"] == ["20260101_init"]) == \
         ["m-a", "m-b", "m-c"]
-    assert rows(node, "m-a", "SELECT name FROM sqlite_schema") == []
+    assert select(node, "m-a", "SELECT name FROM sqlite_schema") == []
     assert migrate(node, "m-*", first)["migrated"] == 3
 
     execute(node, "m-b", "INSERT INTO User VALUES (2, NULL)")
@@ -327,7 +328,7 @@ def check_failures_and_reruns(node, folder):
     assert (report["migrated"], failure["database"], failure["migration"], failure["line"]) == \
         (2, "m-b", "20260202_required", 7), report
     assert applied(node, "m-b") == ["20260101_init"]
-    assert rows(node, "m-b", "SELECT name FROM sqlite_schema WHERE name = 'new_User'") == []
+    assert select(node, "m-b", "SELECT name FROM sqlite_schema WHERE name = 'new_User'") == []
     execute(node, "m-b", "DELETE FROM User WHERE id = 2")
     assert run(node, "database", "migrate", "m-*", f"{folder}/prisma") == "3 databases: 1 migrated, 2 up to date\n"
 
@@ -337,8 +338,8 @@ def check_failures_and_reruns(node, folder):
     write(folder, "drizzle/10_adult.sql", "-- migrate:up\nUPDATE User SET age = 18;\n-- migrate:down\nDROP TABLE Post;")
     assert migrate(node, "m-*", f"{folder}/drizzle")["migrated"] == 3
     for name in ("m-a", "m-b", "m-c"):
-        assert rows(node, name, "SELECT email, age FROM Post JOIN User ON author = User.id") == [("a;b", 18)]
-    assert rows(node, "other", "SELECT name FROM sqlite_schema") == []
+        assert select(node, name, "SELECT email, age FROM Post JOIN User ON author = User.id") == [("a;b", 18)]
+    assert select(node, "other", "SELECT name FROM sqlite_schema") == []
 
     first.write_text(FIRST.replace("a;b", "c"))
     new = write(folder, "new.sql", "CREATE TABLE new(v)")
@@ -356,11 +357,11 @@ def check_order(node, folder):
 def check_foreign_keys(node, folder):
     orphans = write(folder, "orphans.sql", "pragma main.Foreign_Keys /* ! */ = '0'; DELETE FROM User;")
     assert "violate a foreign key" in refused(node, "database", "migrate", "m-a", orphans)
-    assert rows(node, "m-a", "SELECT count(*) FROM User") == [(1,)]
+    assert select(node, "m-a", "SELECT count(*) FROM User") == [(1,)]
     run(node, "sql", "--sql-database", "m-a", "PRAGMA foreign_keys = OFF; INSERT INTO Post VALUES (7, 7)")
     migrate(node, "m-a", write(folder, "tolerant.sql", "PRAGMA foreign_keys = OFF; UPDATE User SET age = 19;"))
     migrate(node, "m-b", write(folder, "cascade.sql", "DELETE FROM User;"))
-    assert rows(node, "m-b", "SELECT count(*) FROM Post") == [(0,)]
+    assert select(node, "m-b", "SELECT count(*) FROM Post") == [(0,)]
 
 
 def check_bad_input(node, folder):
@@ -377,7 +378,7 @@ def check_bad_input(node, folder):
     deferred = write(folder, "deferred.sql", """CREATE TABLE p(id INTEGER PRIMARY KEY); COMMIT;
         CREATE TABLE c(p REFERENCES p DEFERRABLE INITIALLY DEFERRED); INSERT INTO c VALUES (1);""")
     assert "FOREIGN KEY constraint failed" in refused(node, "database", "migrate", "other", deferred)
-    assert rows(node, "other", "SELECT name FROM sqlite_schema") == []
+    assert select(node, "other", "SELECT name FROM sqlite_schema") == []
 
     node.call("ACL", "SETUSER", "tenant", "on", ">word", "~{other}:*", "+sql.query", "+sql.exec")
     own = ("--user", "tenant", "-a", "word")
@@ -417,14 +418,14 @@ def test_two_runs_of_a_migration_continue_after_a_failover():
             assert shell.stdout.readline() == "1\n"
             runs = [start("database", "migrate", "t-*", f"{c.dir}/steps", "--json", "--jobs", "4", "--server", servers,
                           "--timeout", str(int(PATIENCE * 1000)), stderr=subprocess.PIPE) for _ in range(2)]
-            wait_for("a part of the work", lambda: rows(leader, names[5], "SELECT name FROM sqlite_schema"))
+            wait_for("a part of the work", lambda: select(leader, names[5], "SELECT name FROM sqlite_schema"))
             leader.kill()
             for process in runs:
                 out, err = process.communicate(timeout=4 * PATIENCE)
                 assert process.returncode == 0 and "Sanitizer" not in err, (out, err)
         survivor = c.leader()
         for name in names:
-            assert rows(survivor, name, "SELECT step FROM runs ORDER BY rowid") == [(0,), (1,), (2,)], name
+            assert select(survivor, name, "SELECT step FROM runs ORDER BY rowid") == [(0,), (1,), (2,)], name
 
 
 if __name__ == "__main__":

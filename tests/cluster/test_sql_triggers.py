@@ -10,7 +10,7 @@ import tempfile
 from harness import HOLDFASTD, SUITE, Cluster, at, run_tests, tool, wait_for
 from hrana_wire import Stream, refusal
 from releases import old_server
-from replies import as_map, checked_pipeline, error_of, login, outcome, pipeline
+from replies import as_map, checked_pipeline, error_of, new_user, outcome, pipeline
 from shards import Sharded
 
 TABLE = "CREATE TABLE orders(id INTEGER PRIMARY KEY, data)"
@@ -205,7 +205,7 @@ def test_notices_are_bounded_private_and_can_be_dismissed():
     assert json.loads(run(node, "status", "--json"))["lost_triggers"] == node.counter("sql_lost_triggers") == 120
     assert len(json.loads(run(node, "database", "notices", "--json"))) == 120
 
-    tenant = login(node, node, "tenant", "~{shop-7}*", "+@all")
+    tenant = new_user(node, node, "tenant", "~{shop-7}*", "+@all")
     assert as_map(tenant.call("HF.SPACE"))["first-lost-triggers"] == [[b"shop-7", b"ORDERS", b"capture"]]
     assert error_of(tenant, "SQL.DATABASE", "DISMISS", "shop-7").startswith("NOPERM")
     assert [node.call("SQL.DATABASE", "DISMISS", "shop-7", each) for each in ("other", "", "Capture")] == [0, 0, 1]

@@ -8,7 +8,7 @@ import threading
 import urllib.request
 
 from harness import PATIENCE, Cluster, ReplyError, run_tests, wait_for
-from replies import rows
+from replies import error_of, rows
 
 ENDLESS = "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x FROM c) SELECT x, x FROM c WHERE x = 0"
 
@@ -87,13 +87,6 @@ def test_an_endless_write_ends_with_its_client_and_does_not_delay_a_shutdown():
         assert rows(follower, "SELECT n FROM t") == [[1], [2]]
 
 
-def failure(conn, *words):
-    conn.send(*words)
-    reply = conn.read()
-    assert isinstance(reply, ReplyError), reply
-    return str(reply)
-
-
 def test_a_timeout_in_a_transaction_on_a_virtual_table_ends_only_the_transaction():
     with Cluster(1).with_sql() as c:
         node = c.leader()
@@ -124,8 +117,8 @@ def test_one_call_of_a_function_obeys_the_timeout():
             conn = node.conn()
             conn.call("SQL.EXEC", "CREATE TABLE t(v TEXT PRIMARY KEY COLLATE NOCASE)")
             conn.call("CONFIG", "SET", "sql-statement-timeout", 500)
-            assert "sql-statement-timeout" in failure(conn, "SQL.QUERY", like)
-            assert "sql-statement-timeout" in failure(conn, "SQL.EXEC", "INSERT INTO t " + like)
+            assert "sql-statement-timeout" in error_of(conn, "SQL.QUERY", like)
+            assert "sql-statement-timeout" in error_of(conn, "SQL.EXEC", "INSERT INTO t " + like)
             conn.call("CONFIG", "SET", "sql-statement-timeout", 30000)
             conn.call("SQL.EXEC", "INSERT INTO t VALUES ('abc')")
             assert rows(node, "SELECT v FROM t WHERE v LIKE 'A%'") == [[b"abc"]]

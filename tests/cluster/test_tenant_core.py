@@ -3,19 +3,15 @@
 import shutil
 
 from clusters import Audited, ShimCluster
-from harness import Cluster, Conn, at, need_crash_points, only_in_full, run_tests, tool, wait_for
+from harness import Cluster, Conn, at, need_crash_points, only_in_full, run_tests, wait_for
 from node_files import files_with
 from replies import checked_pipeline, error_of, outcome, pipeline
 from shards import Sharded, slot_of
 from tenants import create, info, listing, login, name_in, name_with_slot, password_of, staged, switch
+from tool_runs import succeed
 
 FILL = "for i = 1, ARGV[1] do redis.call('SET', ARGV[2] .. i, ARGV[2]) end"
 UPPER_SLOTS = range(8192, 16384)
-
-
-def succeeds(*args):
-    code, out, errors = tool(*args)
-    assert code == 0, (args, code, out, errors)
 
 
 def scan(conn):
@@ -166,7 +162,7 @@ def test_compact_erases_a_dropped_tenant_and_no_file_has_its_password():
                                                ("SCRIPT", "LOAD", "return 'classified'")])
         assert files_with(node.dir, "classified")
         assert node.call("HF.TENANT", "DROP", "gone") == 1
-        succeeds("compact", *at(node))
+        succeed("compact", *at(node))
         assert not files_with(node.dir, "classified")
         assert login(node, "kept").call("GET", "k") == b"v"
         writer = node.conn()
@@ -270,7 +266,7 @@ def test_recovered_shards_follow_the_tenants_and_reuse_no_id():
         node.kill()
         node.dir += "-saved"
         node.is_alone = True
-        succeeds("recover", "--dir", node.dir, "--yes", *options)
+        succeed("recover", "--dir", node.dir, "--yes", *options)
         node.start().wait_log("the recovered shard serves again")
         c.settle_shards(2)
 
@@ -307,7 +303,7 @@ def test_a_split_by_tag_gives_a_tenant_its_own_machine():
         for machine in "def":
             c.add_idle(machine)
         wait_for("the idle nodes", lambda: len(c.listing()["idle"]) == 3)
-        succeeds("shard", "split", "--tag", "acme", "--to", "d,e,f", *at(node))
+        succeed("shard", "split", "--tag", "acme", "--to", "d,e,f", *at(node))
         assert info(node, "acme")["shard"] == 1 and conn.call("GET", "a") == b"acme"
 
 

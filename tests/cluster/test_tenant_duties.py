@@ -8,7 +8,7 @@ import tenants
 import tiers
 from harness import SUITE, Cluster, run_tests, wait_for
 from kafka_clients import HEARTBEAT, JOIN, SYNC, Login, Producer
-from replies import as_map
+from replies import as_map, error_of
 from shards import Sharded
 
 DESCRIBE_GROUPS = 15
@@ -85,8 +85,8 @@ def test_a_full_topic_does_not_stop_another_of_its_name():
     node = server()
     full, other = fill(new_tenant(node, "full"), {}, 3), fill(new_tenant(node, "other"), {})
     node.call("CONFIG", "SET", "topic-max-bytes", 5000)
-    assert "topic 't' has reached" in tenants.error_of(full, "HF.PRODUCE", "t", "VALUE", "v")
-    assert "NOSPACE" in tenants.error_of(full, "EVAL", "return redis.call('HF.PRODUCE', 't', 'VALUE', 'v')", 0)
+    assert "topic 't' has reached" in error_of(full, "HF.PRODUCE", "t", "VALUE", "v")
+    assert "NOSPACE" in error_of(full, "EVAL", "return redis.call('HF.PRODUCE', 't', 'VALUE', 'v')", 0)
     for conn in other, node:
         conn.call("HF.PRODUCE", "t", "VALUE", "v")
     full.call("HF.TOPIC", "TRIM", "t", 0, "END")

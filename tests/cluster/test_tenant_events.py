@@ -8,9 +8,10 @@ import select
 
 from harness import SUITE, Cluster, Conn, only_in_full, run_tests, wait_for
 from operations import SMALL, fill
+from replies import error_of
 from shard_clients import SETS, clients, invalidation, leader_of, read_to_end, tracking
 from shards import Sharded
-from tenants import create, error_of, login, name_with_slot, password_of
+from tenants import create, login, name_with_slot, password_of
 
 EVERYTHING = [b"invalidate", None]
 SETTING = "notify-keyspace-events"

@@ -11,8 +11,9 @@ from clusters import Audited, add_sentinel_ports
 from harness import PATIENCE, Cluster, Conn, ReplyError, free_ports, only_in_full, run_tests, wait_for
 from hrana_wire import Stream
 from kafka_clients import Login
+from replies import error_of, pipeline
 from shards import Sharded
-from tenants import create, error_of, info, login, name_in, password_of, staged, switch
+from tenants import create, info, login, name_in, password_of, staged, switch
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 ALL = ("on", ">pw", "~*", "&*", "+@all")
@@ -24,9 +25,8 @@ def as_user(node, user, password="pw"):
     return conn
 
 
-def pipeline(conn, *lines):
-    conn.raw(b"".join(Conn.encode(*line.split()) for line in lines))
-    return [conn.read() for _ in lines]
+def send_lines(conn, *lines):
+    return pipeline(conn, *(line.split() for line in lines))
 
 
 def is_closed(conn):
@@ -88,19 +88,19 @@ def test_r596_a_change_of_the_realm_ends_what_the_connection_has():
         create(node, "a"), create(node, "b")
         a, b = (f"AUTH {name} {password_of(name)}" for name in "ab")
         conn = node.conn()
-        assert pipeline(conn, "SET k root", "BLPOP none 0.01", "GET k", a, "SET k a", "SELECT 3", b, "SET k b", a,
-                        "GET k", "RESET", "GET k", "HF.TENANT USE b", "GET k", "HF.TENANT USE", "GET k") == [
+        assert send_lines(conn, "SET k root", "BLPOP none 0.01", "GET k", a, "SET k a", "SELECT 3", b, "SET k b", a,
+                          "GET k", "RESET", "GET k", "HF.TENANT USE b", "GET k", "HF.TENANT USE", "GET k") == [
             "OK", None, b"root", *["OK"] * 6, b"a", "RESET", b"root", "OK", b"b", "OK", b"root"]
-        pipeline(conn, "HELLO 3", "WATCH k", "CLIENT TRACKING ON", "GET k", "SUBSCRIBE news", a)
+        send_lines(conn, "HELLO 3", "WATCH k", "CLIENT TRACKING ON", "GET k", "SUBSCRIBE news", a)
         assert re.search(rb"flags=N db=0 sub=0 .* watch=0 .* tenant=a\n", conn.call("CLIENT", "INFO"))
         watcher = node.conn()
         watcher.call("MONITOR")
-        assert "OK" in [*pipeline(watcher, a), watcher.read()]
+        assert "OK" in [*send_lines(watcher, a), watcher.read()]
         node.call("SET", "k", "changed"), node.call("PUBLISH", "news", "secret")
         assert conn.call("GET", "k") == watcher.call("GET", "k") == b"a"
 
-        assert pipeline(conn, "MULTI", "SET k lost", "RESET", "GET k")[-1] == b"changed"
-        assert "cannot change the tenant" in str(pipeline(conn, "MULTI", a, "GET k", "EXEC")[-1][0])
+        assert send_lines(conn, "MULTI", "SET k lost", "RESET", "GET k")[-1] == b"changed"
+        assert "cannot change the tenant" in str(send_lines(conn, "MULTI", a, "GET k", "EXEC")[-1][0])
         assert is_closed(conn)
 
 
@@ -115,7 +115,7 @@ def test_use_needs_its_permission_and_keeps_the_rules_of_the_user():
             assert error_of(node, "HF.TENANT", "USE", *words).startswith("ERR")
         node.call("ACL", "SETUSER", "support", "on", ">pw", "~k", "+@all")
         conn = as_user(node, "support")
-        assert pipeline(conn, "HF.TENANT USE a", "SET k v") == ["OK", "OK"] and own.call("GET", "k") == b"v"
+        assert send_lines(conn, "HF.TENANT USE a", "SET k v") == ["OK", "OK"] and own.call("GET", "k") == b"v"
         assert error_of(conn, "GET", "l").startswith("NOPERM") and error_of(conn, "ACL", "LIST").startswith("NOPERM")
         assert b"support" not in own.call("CLIENT", "LIST")
         node.call("ACL", "SETUSER", "support", "-@admin")
@@ -138,7 +138,7 @@ def test_r597_a_login_works_at_once_and_ends_with_its_realm():
             switch(first, name, *staged(first, name))
             assert is_closed(own) and is_closed(admin) and is_closed(kafka)
             admin = node.conn()
-            assert pipeline(admin, f"HF.TENANT USE {name}", "GET k") == ["OK", None]
+            assert send_lines(admin, f"HF.TENANT USE {name}", "GET k") == ["OK", None]
             first.call("HF.TENANT", "DROP", name)
             assert is_closed(admin)
 
@@ -165,8 +165,8 @@ def test_other_ports_and_administration_are_refused():
         assert b"raft_state:" in admin.call("INFO", "nowait") and admin.call("HF.TENANT", "USE", "alice") == "OK"
         for inside in conn, admin:
             assert error_of(inside, "HF.READ", "eventual", "INFO", "nowait") and inside.call("INFO", "nowait") == b""
-            assert "raft_state" not in repr(pipeline(inside, "MULTI", "INFO nowait", "EXEC"))
-        assert all(isinstance(reply, ReplyError) for reply in pipeline(conn, "MULTI", "SLOWLOG LEN", "EXEC")[1:])
+            assert "raft_state" not in repr(send_lines(inside, "MULTI", "INFO nowait", "EXEC"))
+        assert all(isinstance(reply, ReplyError) for reply in send_lines(conn, "MULTI", "SLOWLOG LEN", "EXEC")[1:])
 
 
 def test_each_http_route_is_classified():
@@ -235,7 +235,7 @@ def test_users_and_protocols_share_the_limits():
         node.call("ACL", "SETUSER", "app", "byte-rate=0")
         wait_for("the user's queue to empty", lambda: node.counter("throttle_delay_seconds_count") == 1)
         assert node.counter("throttled_clients") == 3 and login(node, "b").call("INCR", "n") == 1
-        assert pipeline(node.conn(), "HF.TENANT USE a", "EXISTS m n") == ["OK", 0]
+        assert send_lines(node.conn(), "HF.TENANT USE a", "EXISTS m n") == ["OK", 0]
         node.call("HF.TENANT", "LIMIT", "a", "BYTE-RATE", 0)
         assert (app.read(), own.read(), row.result()) == (1, 1, [["1"]])
 
@@ -274,7 +274,7 @@ def test_the_limit_on_users():
         conn = node.conn()
         for first in range(0, 250000, 1000):
             lines = [f"ACL SETUSER u{i * 7919 % 250000} on >pw +ping" for i in range(first, first + 1000)]
-            assert set(pipeline(conn, *lines)) == {"OK"}
+            assert set(send_lines(conn, *lines)) == {"OK"}
         assert "250000 users" in error_of(conn, "ACL", "SETUSER", "more")
         assert "250000 users" in error_of(conn, "HF.TENANT", "CREATE", "more", "pw") and info(node, "more") is None
         conn.call("ACL", "DELUSER", "u0")  # the file also has `default`

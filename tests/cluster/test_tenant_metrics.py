@@ -8,8 +8,9 @@ import re
 
 from browser import Page, code_of
 from harness import Cluster, at, need_crash_points, run_tests, tool, wait_for
+from replies import error_of
 from shards import Sharded
-from tenants import create, error_of, info, listing, login, name_in, staged
+from tenants import create, info, listing, login, name_in, staged
 
 LARGE = "v" * 100000
 

@@ -5,11 +5,10 @@ import concurrent.futures
 import json
 import pathlib
 
-import replies
 from clusters import ShimCluster
 from harness import Cluster, at, only_in_full, run_tests, tool, wait_for
 from hrana_wire import CLOSE, ENDLESS, Stream, execute, refusal
-from replies import as_map, error_of, outcome, pipeline, rows, write_all
+from replies import as_map, error_of, new_user, outcome, pipeline, rows, write_all
 from shards import SLOTS, Sharded
 from tenants import create, info, login, name_with_slot, password_of, staged, switch
 
@@ -87,7 +86,7 @@ def test_commands_and_triggers_stay_in_their_realm():
                       ("SQL.EXPORT", 1), ("SQL.IMPORT", "PAGES", 1, 1, "")):
             assert error_of(conns["a"], *words).startswith("NOPERM"), words
 
-        reader = replies.login(leader, leader, "reader", "tenant=a", "+@all", "%R~table:t")
+        reader = new_user(leader, leader, "reader", "tenant=a", "+@all", "%R~table:t")
         run(conns["a"], "CREATE TABLE secret(v)")
         assert values(reader) == ["a"] * 4
         for statement in "SELECT * FROM secret", "DELETE FROM t":

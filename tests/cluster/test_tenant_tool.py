@@ -24,8 +24,9 @@ from harness import (CLEAN, HOLDFAST, PATIENCE, Cluster, ReplyError, Skip, at, i
 from hrana_wire import Stream, execute
 from kafka_clients import MECHANISMS, Login
 from relay import Relay
+from replies import error_of
 from shards import Sharded, slot_of
-from tenants import create, error_of, fields_of, info, login, name_in, name_with_slot, password_of, staged, switch
+from tenants import create, fields_of, info, login, name_in, name_with_slot, password_of, staged, switch
 from tool_runs import refuse, succeed
 
 LATER_MS = 4102444800000

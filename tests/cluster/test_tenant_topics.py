@@ -15,9 +15,9 @@ from kafka_clients import (ALTER, AUTHENTICATE, BROKER, COMMIT, DESCRIBE, END_TX
                            MECHANISMS, SYNC, TOPIC, Login, Producer, ask, create, new, receive_fetch, send_fetch)
 from kafka_wire import FIND_COORDINATOR, INIT_PRODUCER_ID, LAYOUTS, METADATA, Kafka, batch, batch_at, fields_of
 from node_files import check as check_nodes, overwrite
-from replies import as_map
+from replies import as_map, error_of
 from shards import Sharded
-from tenants import error_of, password_of
+from tenants import password_of
 from tiers import QUICK, check, files_of, objects_in, status, value
 
 LEAVE, LIST_GROUPS, LOG_DIRS, LIST_TRANSACTIONS, CONSUMER_HEARTBEAT = 13, 16, 35, 66, 68

@@ -80,7 +80,7 @@ def test_sql_guards_formulas_in_csv():
         node.call("RPUSH", "l", *formulas, *others, b"=\xff")
         assert tool("backup", *at(node), "--quiet", "--out", path)[0] == 0
 
-        def rows(*options):
+        def names(*options):
             statement = '-- a comment\rSELECT value AS "=name", -1 AS n FROM lists ORDER BY position\r'
             out = subprocess.run([HOLDFAST, "sql", path, "--csv", "--header", "--quiet", *options], check=True,
                                  input=statement.encode("utf-16"), capture_output=True, timeout=PATIENCE).stdout
@@ -88,8 +88,8 @@ def test_sql_guards_formulas_in_csv():
             assert {row[1] for row in found[1:]} == {"-1"}
             return [row[0] for row in found]
 
-        assert rows() == ["'=name", *("'" + f for f in formulas), *others, "'=\ufffd"]
-        assert rows("--raw") == ["=name", *formulas, *others, "=\ufffd"]
+        assert names() == ["'=name", *("'" + f for f in formulas), *others, "'=\ufffd"]
+        assert names("--raw") == ["=name", *formulas, *others, "=\ufffd"]
 
 
 def test_logs_escape_bidirectional_controls():

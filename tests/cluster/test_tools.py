@@ -623,14 +623,14 @@ def test_sql_and_export_show_what_the_cluster_answers():
         wait_for("fields to expire", lambda: node.call("HLEN", "hash") == 1998)
         assert tool("backup", *at(node), "--quiet", "--out", path)[0] == 0
 
-        def sql(statement, *options, code=0):
+        def run_sql(statement, *options, code=0):
             done = tool("sql", path, statement, *options, "--quiet")
             assert done[0] == code and bool(done[2]) == (code != 0), done
             return done[2] if code else done[1]
 
-        def rows(statement):
-            return json.loads(sql(statement, "--json"))
-        keys = rows("SELECT * FROM keys")
+        def json_rows(statement):
+            return json.loads(run_sql(statement, "--json"))
+        keys = json_rows("SELECT * FROM keys")
         assert len(keys) == node.call("DBSIZE") == 303
         for key in keys:
             name = bytes.fromhex(key["key"]["hex"]) if isinstance(key["key"], dict) else key["key"]
@@ -639,12 +639,13 @@ def test_sql_and_export_show_what_the_cluster_answers():
             assert ends == (-1 if key["expires_at"] is None else key["expires_at"]), key
             assert key["type"] == "hash" or key["size"] == node.call("STRLEN", name)
         answer = [x.decode() for x in node.call("HGETALL", "hash")]
-        assert {r["field"]: r["value"] for r in rows("SELECT * FROM hashes")} == dict(zip(answer[::2], answer[1::2]))
-        assert sql("SELECT value FROM hashes WHERE key = 'hash' AND field = 'f1999'") == "v1999" * 200 + "\n"
-        assert rows("SELECT value FROM strings WHERE key = x'00ff'") == [{"value": {"hex": "fe"}}]
-        assert sql("SELECT char(155, 127) AS x", "--json") == '[{"x":"\\u009b\\u007f"}]\n'
-        assert "no such table: nope" in sql("SELECT * FROM nope", code=1)
-        assert "only read-only statements" in sql("DROP TABLE main.keys", code=1)
+        assert {r["field"]: r["value"] for r in json_rows("SELECT * FROM hashes")} == \
+            dict(zip(answer[::2], answer[1::2]))
+        assert run_sql("SELECT value FROM hashes WHERE key = 'hash' AND field = 'f1999'") == "v1999" * 200 + "\n"
+        assert json_rows("SELECT value FROM strings WHERE key = x'00ff'") == [{"value": {"hex": "fe"}}]
+        assert run_sql("SELECT char(155, 127) AS x", "--json") == '[{"x":"\\u009b\\u007f"}]\n'
+        assert "no such table: nope" in run_sql("SELECT * FROM nope", code=1)
+        assert "only read-only statements" in run_sql("DROP TABLE main.keys", code=1)
         # A plain database for others, with the same tables.
         plain = os.path.join(c.dir, "plain.db")
         code, out, err = tool("export", path, "--out", plain)
@@ -652,7 +653,7 @@ def test_sql_and_export_show_what_the_cluster_answers():
         db = sqlite3.connect(plain)
         for table in "keys", "strings", "hashes", "locks":
             count = f"SELECT count(*) FROM {table}"
-            assert db.execute(count).fetchone()[0] == int(sql(count))
+            assert db.execute(count).fetchone()[0] == int(run_sql(count))
         db.close()
         code, _, err = tool("export", path, "--out", plain)
         assert code == 1 and "--force" in err
@@ -701,7 +702,7 @@ def test_sql_and_export_show_streams():
         assert tool("export", path, "--out", plain, "--quiet")[0] == 0
         db = sqlite3.connect(plain)
 
-        def rows(statement):
+        def json_rows(statement):
             found = [tuple(row.values()) for row in json.loads(tool("sql", path, statement, "--json", "--quiet")[1])]
             assert found == [tuple({"hex": v.hex()} if isinstance(v, bytes) else v for v in row)
                              for row in db.execute(statement + " ORDER BY rowid" * ("ORDER" not in statement))]
@@ -709,20 +710,20 @@ def test_sql_and_export_show_streams():
 
         def text(word):
             return {"hex": "ff"} if word == b"\xff" else word.decode()
-        assert rows("SELECT key, elements FROM keys ORDER BY key") == [("empty", 0), ("s", 2999), ("t", 1)]
-        assert rows("SELECT id, position, field, value FROM streams WHERE key = 's'") == [
+        assert json_rows("SELECT key, elements FROM keys ORDER BY key") == [("empty", 0), ("s", 2999), ("t", 1)]
+        assert json_rows("SELECT id, position, field, value FROM streams WHERE key = 's'") == [
             (entry.decode(), i // 2, text(words[i]), text(words[i + 1]))
             for entry, words in conn.call("XRANGE", "s", "-", "+") for i in range(0, len(words), 2)]
-        assert rows("SELECT * FROM streams WHERE key = 't'") == [("t", "1-1", 0, "other", "stream", 0)]
-        assert rows("SELECT value FROM streams WHERE id = '77-1' AND field = 'n'") == [("77",)]
-        assert rows("SELECT * FROM stream_groups ORDER BY key, name") == [
+        assert json_rows("SELECT * FROM streams WHERE key = 't'") == [("t", "1-1", 0, "other", "stream", 0)]
+        assert json_rows("SELECT value FROM streams WHERE id = '77-1' AND field = 'n'") == [("77",)]
+        assert json_rows("SELECT * FROM stream_groups ORDER BY key, name") == [
             ("empty", "old", "0-0", 7, 0), ("s", "new", "3000-2", None, 0), ("s", "old", "11-1", None, 0)]
         names = [(group, *[c[1] for c in conn.call("XINFO", "CONSUMERS", "s", group)]) for group in ("new", "old")]
         assert names == [("new", b"bob"), ("old", b"", b"ann")]
-        found = rows("SELECT group_name, name, pending, active_at = seen_at FROM stream_consumers ORDER BY 1, 2")
+        found = json_rows("SELECT group_name, name, pending, active_at = seen_at FROM stream_consumers ORDER BY 1, 2")
         assert found == [("new", "bob", 0, None), ("old", "", 5, 1), ("old", "ann", 4, 1)], found
         times = {p[0].decode(): p[2] for p in stream_of(conn, "s")["old"]}
-        assert rows("SELECT * FROM stream_pending") == [
+        assert json_rows("SELECT * FROM stream_pending") == [
             ("s", "old", id.decode(), who.decode() if idle >= 0 else None, times[id.decode()] or None, n, 0)
             for id, who, idle, n in conn.call("XPENDING", "s", "old", "-", "+", 100)]
         db.close()

@@ -11,6 +11,7 @@ from harness import SUITE, Cluster, ReplyError, at, run_tests, tool, wait_for
 from hrana_wire import Stream
 from kafka_wire import FETCH, Kafka, batch
 from releases import old_server
+from replies import pipeline
 from shards import Sharded, decoded, slot_of
 
 COUNT_TO = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < {}) "
@@ -31,11 +32,6 @@ def login(node, user, *rules):
     conn = SUITE.enter_context(contextlib.closing(node.conn()))
     conn.call("HELLO", 3, "AUTH", user, "pw")
     return conn
-
-
-def pipeline(conn, commands):
-    conn.raw(b"".join(conn.encode(*command) for command in commands))
-    return [conn.read() for _ in commands]
 
 
 def top(node, *options, code=0):
@@ -64,7 +60,7 @@ def test_few_large_or_slow_requests_show_among_many_small_ones():
     def is_ranked():
         large.call("SET", "blob", "x" * 2000000)
         slow.send("EVAL", LOOP * 5 + "redis.call('INCR', KEYS[1])", 1, "computed")
-        pipeline(many, [("GET", f"cold{i}" if i % 4 else "hot") for i in range(3000)])
+        pipeline(many, *[("GET", f"cold{i}" if i % 4 else "hot") for i in range(3000)])
         slow.read()
         reports = [top(c.named("a-1"), "--sort", order) for order in ("requests", "bytes", "busy")]
         return [(r["users"][0]["name"], r["keys"][0]["name"]) for r in reports] == [
@@ -94,7 +90,7 @@ def test_sql_counts_for_its_database_and_the_rows_of_hf_commands_for_their_keys(
         stream.sql(insert.format("'SET', '{acme}:plain'"))
         stream.sql(insert.format("'HF.PRODUCE', 'changes', 'VALUE'"))
         nested = "SQL.EXEC", "DATABASE", "acme", insert.format("'SET', '{acme}:nested'")
-        pipeline(conn, [("MULTI",), ("SELECT", 3), ("INCR", "{acme}:n"), nested, ("EXEC",)])
+        pipeline(conn, ("MULTI",), ("SELECT", 3), ("INCR", "{acme}:n"), nested, ("EXEC",))
     report = until_shown(load, ("keys", "{acme}:plain", "writes"), ("keys", "{acme}:nested", "writes"),
                          ("keys", "{acme}:n", "writes"), ("topics", "changes", "bytes"),
                          ("databases", "acme", "writes"))
@@ -143,14 +139,14 @@ def test_malformed_commands_are_counted():
                 ("HF.FENCED", "lock", 1, "_in", "x", "_exec", 7), ("HF.TXN", 5, "x", "y", "z")]
 
     def load():
-        assert all(isinstance(reply, ReplyError) for reply in pipeline(conn, commands))
+        assert all(isinstance(reply, ReplyError) for reply in pipeline(conn, *commands))
     until_shown(load, ("keys", "lock", "bytes"))
 
 
 def test_only_administrators_see_the_load():
     node = cluster().named("a")
     commands = [("HF.TOP",), ("HF.TOP", "NODES"), ("HF.NODE", "1/b", "HF.TOP")]
-    assert all(str(reply).startswith("NOPERM") for reply in pipeline(login(node, "plain"), commands))
+    assert all(str(reply).startswith("NOPERM") for reply in pipeline(login(node, "plain"), *commands))
     code, out, err = tool("top", *at(node), "--user", "plain", "-a", "pw")
     assert (code, out) == (1, "") and "NOPERM" in err, err
     login(node, "watcher", "-@all", "+hf.top")
@@ -161,9 +157,9 @@ def test_hf_node_reaches_other_shards():
     conn = login(cluster().named("a"), "admin", "+@admin")
     for name in "1/b", "1/a-1", "0/a":
         assert f"member_name:{name[2:]}\r" in decoded(conn.call("HF.NODE", name, "INFO"))
-    for reply in pipeline(conn, [("HF.NODE", name, "INFO") for name in ("b", "0/b", "2/a", "-1/a", "1/", "/", "")]):
+    for reply in pipeline(conn, *[("HF.NODE", name, "INFO") for name in ("b", "0/b", "2/a", "-1/a", "1/", "/", "")]):
         assert "no member" in str(reply), reply
-    assert "not a status command" in str(pipeline(conn, [("HF.NODE", "1/b", "DBSIZE")])[0])
+    assert "not a status command" in str(pipeline(conn, ("HF.NODE", "1/b", "DBSIZE"))[0])
 
 
 def test_a_shard_without_a_leader_is_included_except_for_its_dead_node():

@@ -15,7 +15,7 @@ from harness import HOLDFASTD, PATIENCE, Cluster, run_tests, wait_for
 from releases import old_server
 
 
-def error_of(reply):
+def error_in(reply):
     return reply["error"] if isinstance(reply, dict) and "error" in reply else ""
 
 
@@ -58,21 +58,21 @@ def test_a_session_is_a_connection_like_any_other():
         assert [g["bytes"] for g in got[:30]] == [2000000] * 30 and got[30::2] == list(range(1, 486))
         node.call("CONFIG", "SET", "proto-max-bulk-len", "1mb")
         refused, length = page.run(["SET", "long", "x" * 1100000], "STRLEN long")
-        assert "proto-max-bulk-len" in error_of(refused) and length == 2000000
+        assert "proto-max-bulk-len" in error_in(refused) and length == 2000000
         conn = node.conn()
         conn.call("CONFIG", "SET", "maxclients", "1")
         assert code_of(Page(node).login) == 503
         conn.call("CONFIG", "SET", "maxclients", "100")
         got = page.run(["CLIENT", "KILL", "ID", str(page.one("CLIENT ID")), "SKIPME", "no"], "INCR n")
-        assert got[0] == 1 and error_of(got[1]).startswith("UNKNOWN") and code_of(page.one, "PING") == 401
+        assert got[0] == 1 and error_in(got[1]).startswith("UNKNOWN") and code_of(page.one, "PING") == 401
 
 
 def test_a_write_whose_reply_is_too_long_is_not_reported_as_failed():
     with Cluster(1) as c:
         c.nodes[0].call("RPUSH", "list", *["x" * 200000] * 50)
         read, popped, left = Page(c.nodes[0]).login().run("LRANGE list 0 -1", "LPOP list 50", "LLEN list")
-        assert error_of(read).startswith("ERR the reply is too long"), read
-        assert error_of(popped).startswith("UNKNOWN outcome: the reply is too long") and left == 0, popped
+        assert error_in(read).startswith("ERR the reply is too long"), read
+        assert error_in(popped).startswith("UNKNOWN outcome: the reply is too long") and left == 0, popped
 
 
 def test_commands_that_hold_the_connection_are_refused_at_once():
@@ -81,7 +81,7 @@ def test_commands_that_hold_the_connection_are_refused_at_once():
         for command in ("BLPOP q 0", "XREAD BLOCK 0 STREAMS s $", "SUBSCRIBE a", "PSUBSCRIBE a", "SSUBSCRIBE a",
                         "HF.WATCH k", "CLIENT REPLY OFF", "HELLO 2", "AUTH x", "RESET", "QUIT", "HF.WAIT 1"):
             before, got, after = page.run("PING", command, "PING")
-            assert (before, after) == ("PONG", "PONG") and error_of(got).startswith("ERR this command"), (command, got)
+            assert (before, after) == ("PONG", "PONG") and error_in(got).startswith("ERR this command"), (command, got)
 
 
 def test_who_is_let_in_without_a_password():
@@ -114,7 +114,7 @@ def test_sessions_end():
         assert one.request("POST", "/ui/logout", "")[0] == 204
         assert code_of(one.one, "PING") == 401 and two.one("PING") == "PONG"
         assert code_of(Page(node, Authorization="Bearer ").one, "PING") == 401
-        assert error_of(two.one(["EVAL", "return {err='NOAUTH of a script'}", "0"])).startswith("NOAUTH")
+        assert error_in(two.one(["EVAL", "return {err='NOAUTH of a script'}", "0"])).startswith("NOAUTH")
         assert two.one("PING") == "PONG", "the text of an error does not end a session"
         # Whoever logs in often pushes out sessions of his own.
         node.call("ACL", "SETUSER", "ada", "on", ">pw", "+@all", "~*")
@@ -201,9 +201,9 @@ def test_rights_are_those_of_the_user_and_wrong_passwords_are_slowed():
         assert page.run("SET mine:a 1", "GET mine:a") == ["OK", "1"]
         for command in ("GET other", "DEL mine:a", "HF.NODE 2 INFO", "HF.NODE 1 INFO", "HF.NODE 2 CONFIG GET *",
                         "HF.HOTKEYS", "HF.HISTORY", "SLOWLOG GET"):
-            assert error_of(page.one(command)).startswith("NOPERM"), command
+            assert error_in(page.one(command)).startswith("NOPERM"), command
         node.call("CONFIG", "SET", "slowlog-log-slower-than", "0")
-        assert not error_of(page.one("HF.NODE 2 ROLE")) and page.one("GET mine:a") == "1"
+        assert not error_in(page.one("HF.NODE 2 ROLE")) and page.one("GET mine:a") == "1"
         logged = [entry[3][0] for entry in node.call("SLOWLOG", "GET", "100")]
         assert b"GET" in logged and b"HF.NODE" not in logged, logged
         # Everybody but who is logged in at this address has to wait a little.
@@ -235,17 +235,17 @@ def test_other_nodes_are_asked_through_this_one():
             with_client.close()
         for command in ("HF.NODE 9 ROLE", "HF.NODE 2 GET k", "HF.NODE 2 CONFIG SET maxclients 5", "HF.NODE 2 NOTHING",
                         "HF.NODE 2 HF.NODE 3 ROLE", "HF.NODE 2 CLIENT KILL ID 1", "HF.NODE 2 SHUTDOWN"):
-            assert error_of(page.one(command)).startswith("ERR"), command
+            assert error_in(page.one(command)).startswith("ERR"), command
         c.nodes[2].pause()
         began = time.monotonic()
         answers = page.run("HF.NODE 3 ROLE", "HF.NODE 2 ROLE", "HF.NODE 1 ROLE")
-        assert error_of(answers[0]).startswith("TIMEOUT node 3") and not error_of(answers[1]), answers
+        assert error_in(answers[0]).startswith("TIMEOUT node 3") and not error_in(answers[1]), answers
         assert time.monotonic() - began < PATIENCE / 2
         c.nodes[2].resume()
-        wait_for("node 3 to answer", lambda: not error_of(page.one("HF.NODE 3 ROLE")))
+        wait_for("node 3 to answer", lambda: not error_in(page.one("HF.NODE 3 ROLE")))
         c.nodes[2].kill()
         wait_for("the end of node 3 to be seen",
-                 lambda: error_of(page.one("HF.NODE 3 ROLE")) == "ERR node 3 cannot be reached from this node")
+                 lambda: error_in(page.one("HF.NODE 3 ROLE")) == "ERR node 3 cannot be reached from this node")
 
 
 def test_a_node_of_the_first_release_says_that_it_cannot_be_asked():
@@ -255,9 +255,9 @@ def test_a_node_of_the_first_release_says_that_it_cannot_be_asked():
         here.binary = HOLDFASTD
         here.start().wait_ready()
         page = Page(here).login()
-        wait_for("an answer of the old node", lambda: "runs a release that does not support HF.NODE" in error_of(
+        wait_for("an answer of the old node", lambda: "runs a release that does not support HF.NODE" in error_in(
             page.one(f"HF.NODE {old.number} ROLE")))
-        assert not error_of(page.one(f"HF.NODE {here.number} ROLE"))
+        assert not error_in(page.one(f"HF.NODE {here.number} ROLE"))
         # Nobody takes offence: the connection between both is as good as before.
         assert page.one("SET k v") == "OK" and old.call("GET", "k") == b"v"
 
@@ -297,7 +297,7 @@ def test_the_leader_changes():
                 got = page.one("INCR n")
                 if isinstance(got, int):
                     done.append(got)
-                elif not error_of(got).startswith(("UNKNOWN", "NOLEADER")):
+                elif not error_in(got).startswith(("UNKNOWN", "NOLEADER")):
                     problems.append(got)
         writer = threading.Thread(target=write)
         writer.start()

@@ -13,7 +13,7 @@ from kafka_clients import (ALTER, BROKER, COMMIT, DESCRIBE, HEARTBEAT, JOIN, SYN
                            create, new)
 from kafka_wire import API_VERSIONS, INIT_PRODUCER_ID, Kafka, batch
 from releases import NEW_LEVEL, RELEASES, for_each_release, level, old_server, old_tool
-from replies import as_map, error_of
+from replies import error_of, rows
 from stores import BUCKET, KEY, SECRET
 from tenant_data import OPTIONS as TENANT_OPTIONS, Tenant
 
@@ -43,10 +43,6 @@ def old_cluster(n, store, old):
         os.mkdir(options[1])
     extra = [*(TENANT_OPTIONS if old >= 6 else ["--commit-interval", "50"]), *options, *store.node_options]
     return Cluster(n, extra, binary=old_server(old)).with_kafka().with_sql()
-
-
-def rows(node, statement):
-    return as_map(node.call("SQL.QUERY", statement))["rows"]
 
 
 def values(node, topic, *options):

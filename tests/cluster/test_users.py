@@ -4,17 +4,11 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_users.py [part of a test's nam
 import threading
 
 from harness import Cluster, ReplyError, run_tests, wait_for
-from replies import answer
+from replies import answer, connect_as
 
 
 def refused(got):
     return isinstance(got, ReplyError) and str(got).startswith("NOPERM")
-
-
-def login(node, name, password="pw"):
-    conn = node.conn()
-    assert answer(conn, "AUTH", name, password) == "OK"
-    return conn
 
 
 def allow(node, name, *rules):
@@ -28,7 +22,7 @@ def test_a_user_is_the_same_on_all_nodes_at_once():
             allow(node, name, "~mine:*", "+get", "+set", "+acl|whoami")
             # The others may not have heard of it yet: they ask before they refuse a password.
             for other in c.nodes:
-                conn = login(other, name)
+                conn = connect_as(other, name, "pw")
                 assert answer(conn, "ACL", "WHOAMI") == name.encode()
                 assert answer(conn, "SET", "mine:a", "1") == "OK" and answer(conn, "GET", "mine:a") == b"1"
                 for words in (("SET", "other", "1"), ("GET", "other"), ("DEL", "mine:a"), ("INFO",),
@@ -37,7 +31,7 @@ def test_a_user_is_the_same_on_all_nodes_at_once():
             got = answer(c.nodes[i % 3].conn(), "AUTH", name, "wrong")
             assert str(got).startswith("WRONGPASS"), got
         # What one node has acknowledged holds for the next command at any other.
-        conns = [login(n, "u0") for n in c.nodes]
+        conns = [connect_as(n, "u0", "pw") for n in c.nodes]
         for i in range(30):
             rule, node = ("-set", "+set")[i % 2], c.nodes[i % 3]
             assert node.call("ACL", "SETUSER", "u0", rule) == "OK"
@@ -54,8 +48,8 @@ BLOCKING = (("BLPOP", "jobs", 0), ("BRPOP", "jobs", 0), ("BLMPOP", 0, 1, "jobs",
 
 def waiting(c, node, name):
     """The connections of everything that waits when the rights to `jobs` and `events` are taken away."""
-    blocked = [login(node, name) for _ in BLOCKING]
-    queued, watching, listening = (login(node, name) for _ in range(3))
+    blocked = [connect_as(node, name, "pw") for _ in BLOCKING]
+    queued, watching, listening = (connect_as(node, name, "pw") for _ in range(3))
     answer(node.conn(), "XGROUP", "CREATE", "events", "g", "$", "MKSTREAM")
     for conn, words in zip(blocked, BLOCKING):
         conn.send(*words)
@@ -84,7 +78,7 @@ def check_revoked(c, node, name, conns, is_leader_lost=False):
         assert refused(got) or (is_leader_lost and str(got).startswith("UNKNOWN")), (words, got)
     assert refused(answer(queued, "EXEC"))
     assert is_closed(watching) and is_closed(listening)
-    conn = login(node, name)
+    conn = connect_as(node, name, "pw")
     for words in (("LLEN", "jobs"), ("EVAL", "return redis.call('LLEN', 'jobs')", 0), ("EVAL", "return 1", 1, "jobs"),
                   ("HF.TXN", "THEN", "1", "2", "LLEN", "jobs"), ("HF.READ", "EVENTUAL", "LLEN", "jobs"),
                   ("WATCH", "jobs"), ("SUBSCRIBE", "jobs"), ("HF.WATCH", "jobs")):
@@ -99,7 +93,7 @@ def test_a_revoked_right_ends_what_waits():
             conns = waiting(c, node, f"u{i}")
             assert c.followers()[1].call("ACL", "SETUSER", f"u{i}", "resetkeys", "~free", "resetchannels") == "OK"
             check_revoked(c, node, f"u{i}", conns)
-        gone = login(c.leader(), "u0")
+        gone = connect_as(c.leader(), "u0", "pw")
         assert c.followers()[0].call("ACL", "DELUSER", "u0") == 1
         assert is_closed(gone)
         assert str(answer(c.leader().conn(), "AUTH", "u0", "pw")).startswith("WRONGPASS")
@@ -124,7 +118,7 @@ def test_who_logs_in_before_there_is_a_leader_stays_who_it_is():
         for node in c.nodes:
             node.stop()
         c.nodes[0].start()
-        conn = wait_for("a login", lambda: login(c.nodes[0], "u"))
+        conn = wait_for("a login", lambda: connect_as(c.nodes[0], "u", "pw"))
         for node in c.nodes[1:]:
             node.start()
         c.settle()
@@ -136,7 +130,7 @@ def test_what_was_refused_is_told():
     with Cluster(1) as c:
         node = c.leader()
         allow(node, "u", "~a", "+get", "+eval", "+multi")
-        conn = login(node, "u")
+        conn = connect_as(node, "u", "pw")
         for words in (("GET", "b"), ("GET", "b"), ("SET", "a", 1), ("EVAL", "return redis.call('SET', 'a', 1)", 0),
                       ("AUTH", "u", "wrong"), ("MULTI",), ("DEL", "a")):
             answer(conn, *words)
@@ -152,7 +146,7 @@ def test_names_of_keys_are_for_those_who_may_read_them():
     with Cluster(1) as c:
         node = c.leader()
         allow(node, "u", "~mine:*", "%W~other:*", "+@all")
-        conn = login(node, "u")
+        conn = connect_as(node, "u", "pw")
         conn.call("HELLO", 3)
         assert conn.call("CLIENT", "TRACKING", "ON", "BCAST") == "OK"
         for key in ("other:a", "mine:a", "secret"):
@@ -169,7 +163,7 @@ def test_a_way_back_in():
         node.start("--rescue-password", "let me in")
         for other in c.nodes:
             wait_for("default to get in", lambda: answer(other.conn(), "AUTH", "let me in") == "OK")
-            assert answer(login(other, "default", "let me in"), "SET", "a", 1) == "OK"
+            assert answer(connect_as(other, "default", "let me in"), "SET", "a", 1) == "OK"
         assert "let me in" not in node.log_text()
 
 
@@ -181,7 +175,7 @@ def test_writes_keep_their_order_while_rights_change():
         failures = []
 
         def count(node, key):
-            conn, last = login(node, "u"), 0
+            conn, last = connect_as(node, "u", "pw"), 0
             while not done.is_set() and not failures:
                 for _ in range(50):
                     conn.send("INCR", key)

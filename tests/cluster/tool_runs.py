@@ -5,15 +5,15 @@ import subprocess
 from harness import CLEAN, HOLDFAST, at, tool
 
 
-def succeed(*args):
-    code, out, err = tool(*args)
+def succeed(*args, env=None):
+    code, out, err = tool(*args, env=env)
     assert code == 0, (args, code, out, err)
     return out
 
 
-def refuse(cause, *args):
-    code, out, err = tool(*args)
-    assert code == 1 and cause in err, (args, code, out, err)
+def refuse(cause, *args, code=1, env=None):
+    status, out, err = tool(*args, env=env)
+    assert status == code and cause in err, (args, status, out, err)
     return err
 
 

@@ -8,6 +8,7 @@ A check yields findings as "path:line: what". The tables at the top are the rule
 Exit status: 0 nothing found, 1 something found, 77 (skipped) the tool of the check is not installed.
 """
 import argparse
+import ast
 import os
 import re
 import shutil
@@ -296,6 +297,7 @@ GENERATED = {
 }
 # Pages that name functions of all kinds, by which a reader finds his way.
 WALKS = {"ARCHITECTURE.md", "consensus.md"}
+HELPER_MODULES = ("tests/cluster/replies.py", "tests/cluster/tool_runs.py")  # of all Python tests
 SKIPPED_FOLDERS = {".git", "node_modules", "__pycache__", "holdfast-cluster", "holdfast-data", "corpus"}
 # Files that this commit (release 0.2.0) has are exempt from the checks that came after it: flake8, mypy, ESLint and
 # TypeScript, and clang-tidy and cppcheck in tests/.
@@ -662,8 +664,15 @@ def check_tsc(root):
             yield line
 
 
+def functions_of(text):
+    """The definitions in Python source, without methods."""
+    return [child for node in ast.walk(ast.parse(text)) if not isinstance(node, ast.ClassDef)
+            for child in ast.iter_child_nodes(node) if isinstance(child, ast.FunctionDef)]
+
+
 def check_scripts(root):
-    """Scripts compile, and none imports from a module with tests."""
+    """Scripts compile, none imports from a module with tests, and no test redefines a shared helper."""
+    homes = {function.name: path for path in HELPER_MODULES for function in functions_of(text_of(TOP, path))}
     for path in files(root, ["."]):
         text = text_of(root, path)
         if path.suffix == ".py":
@@ -671,6 +680,10 @@ def check_scripts(root):
                 compile(text, str(path), "exec")
             except SyntaxError as e:
                 yield f"{path}:{e.lineno}: {e.msg}"
+                continue
+            for function in functions_of(text) if path.parts[0] == "tests" else []:
+                if (home := homes.get(function.name, str(path))) != str(path):
+                    yield f"{path}:{function.lineno}: redefines {function.name} of {home}; import it, or rename this"
             for m in re.finditer(r"(?m)^ *(from|import) test_", text):
                 yield f"{path}:{line_at(text, m.start())}: imports a module with tests; move what they share"
         elif path.suffix == ".sh" or re.match(r"#!.*\b(ba)?sh\b", text.split("\n", 1)[0]):
@@ -693,6 +706,8 @@ BAD_FILES = [
     ("includes", "src/server/server/bad.c", '#include "tool/client.h"\n', "server may not include tool"),
     ("includes", "src/tool/shell/bad.c", "#include <zstd.h>\n", "in archive batch data tool only"),
     ("scripts", "tests/bad.py", "from test_other import helper\n", "bad.py:1: imports a module with tests"),
+    ("scripts", "tests/bad.py", "def error_of(conn):\n    pass\n", "bad.py:1: redefines error_of"),
+    ("scripts", "tests/bad.py", "def f():\n    def succeed():\n        pass\n", "bad.py:2: redefines succeed"),
     ("includes", "src/utils/bad.c", "\n", "no row in the table"),
     ("includes", "src/raft/store/bad.c", "\n", "no row in the table"),
     ("calls", "src/front/redis/bad.c", "int x = atoi (p);\n", "atoi: hides errors"),
@@ -733,6 +748,7 @@ GOOD_FILES = [
     ("includes", "src/machine/apply/a.h", '#include "base/mem.h"\n#include "command/command.h"\n#include <stdio.h>\n'),
     ("includes", "src/server/server/main.c", '#include "command/command.h"\n#include "uv/uv_env.h"\n'),
     ("calls", "src/front/redis/good.c", '/* atoi(x) */ hf_malloc(3); p->time(x); f("atoi(x)"); uptime(3);\n'),
+    ("scripts", "tests/good.py", "class Table:\n    def rows(self):\n        pass\n"),
     ("text", "docs/good.md", "/var/lib/holdfast, $HOME/x\n"),
     ("docs", "README.md", "[x](https://example.org/#z) [y](docs/y.md) `src/machine/apply/apply.h`\n"),
     ("docs", "docs/good.md", "# `HF.TXN`: a b\n## C\n## C\n[x](#hftxn-a-b) [y](../docs/good.md#c-1)\n"),

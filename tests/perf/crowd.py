@@ -31,13 +31,6 @@ LIST_GROUPS = 16
 Commands = list[tuple[Any, ...]]
 
 
-def pipeline(conn: Any, commands: Commands) -> None:
-    conn.raw(b"".join(conn.encode(*words) for words in commands))
-    for words in commands:
-        reply = conn.read()
-        assert not isinstance(reply, Exception), (words, reply)
-
-
 def user(kind: str, name: str) -> tuple[Any, ...]:
     if kind != "tags":
         return "HF.TENANT", "CREATE", name, PASSWORD
@@ -55,15 +48,18 @@ def creation(kind: str, name: str) -> Commands:
 
 
 def fill(node: Any, kind: str, n: int) -> None:
+    from replies import checked_pipeline
+
     def load(names: list[str]) -> None:
         own = node.conn(600)
         for at in range(0, len(names), LOADED_TOGETHER):
-            pipeline(own, [words for name in names[at:at + LOADED_TOGETHER] for words in creation(kind, name)])
+            checked_pipeline(own, [words for name in names[at:at + LOADED_TOGETHER]
+                                   for words in creation(kind, name)])
         own.close()
 
     conn, everyone = node.conn(600), [f"shop-{i}" for i in range(n)]
     for first in range(0, n, 1000):
-        pipeline(conn, [user(kind, name) for name in everyone[first:first + 1000]])
+        checked_pipeline(conn, [user(kind, name) for name in everyone[first:first + 1000]])
     with concurrent.futures.ThreadPoolExecutor(LOADERS) as pool:
         list(pool.map(load, (everyone[i::LOADERS] for i in range(LOADERS))))
 
@@ -108,10 +104,12 @@ def median_ms(*actions: Callable[[], object]) -> list[float]:
 
 
 def order(node: Any, kind: str, name: str) -> None:
+    from replies import checked_pipeline
     conn, database = node.conn(), ("DATABASE", name) if kind == "tags" else ()
-    pipeline(conn, [("AUTH", name, PASSWORD), ("MULTI",), ("HF.ATOMIC",),
-                    ("SQL.EXEC", *database, "INSERT INTO orders (cents) VALUES (100)"),
-                    ("INCRBY", f"{{{name}}}:revenue", 100), ("HF.PRODUCE", name, "VALUE", "order"), ("EXEC",)])
+    checked_pipeline(conn, [("AUTH", name, PASSWORD), ("MULTI",), ("HF.ATOMIC",),
+                            ("SQL.EXEC", *database, "INSERT INTO orders (cents) VALUES (100)"),
+                            ("INCRBY", f"{{{name}}}:revenue", 100), ("HF.PRODUCE", name, "VALUE", "order"),
+                            ("EXEC",)])
     conn.close()
 
 

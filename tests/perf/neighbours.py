@@ -40,7 +40,7 @@ class Figures(NamedTuple):
 
 
 @contextlib.contextmanager
-def running(command: str) -> Iterator[None]:
+def loading(command: str) -> Iterator[None]:
     with subprocess.Popen(["nice", "sh", "-c", command], preexec_fn=os.setpgrp, stdout=subprocess.DEVNULL) as process:
         try:
             yield
@@ -83,7 +83,7 @@ def measure(options: argparse.Namespace, wan: Wan, build: str, load: str, place:
         with contextlib.closing(node.conn()) as conn:
             idle = probe(conn, 0.3)  # as the busy user, who would otherwise not count as alone
             conn.call("AUTH", "quiet", "pw")
-            with running(LOADS[load][1].format(port=node.port, brokers=cluster.bootstrap())):
+            with loading(LOADS[load][1].format(port=node.port, brokers=cluster.bootstrap())):
                 time.sleep(settle_s)
                 marks = [progress(counted, load)]
                 time.sleep(options.seconds)

@@ -15,7 +15,7 @@ sys.path.append(str(EXAMPLES / "tenants"))
 from shop import Shop  # noqa: E402
 
 
-def error_of(action, *args):
+def redis_error_of(action, *args):
     try:
         action(*args)
     except redis.RedisError as error:
@@ -79,7 +79,7 @@ def test_the_life_of_two_tenants():
         of_acme, of_other = order_during_a_failover(dev, [acme, other])
         acme.order("o1", "tea", 1)
         tool("tenant", "limit", "acme", "--max-bytes", "500kb")
-        assert "NOSPACE" in str(error_of(acme.order, "large", "x" * 600_000, 5))
+        assert "NOSPACE" in str(redis_error_of(acme.order, "large", "x" * 600_000, 5))
         tool("tenant", "limit", "acme", "--max-bytes", "2mb")
         assert (state_of(acme), state_of(other)) == (consistent(of_acme), consistent(of_other))
 

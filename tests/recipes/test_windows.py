@@ -65,17 +65,17 @@ def test_every_read_equals_a_recount_despite_kills():
             while not is_done.wait(0.02):
                 send()
 
-        def done(state):
+        def n_done(state):
             snapshots.add(tuple(*windows.query(SNAPSHOT)))
             return sum((windows.offsets(state) or {}).values())
 
         def kill(program, state):
             """Kills the leader and the program while it has work left, and returns the node's number."""
-            wait_for("some progress", lambda: done(state) >= 60)
+            wait_for("some progress", lambda: n_done(state) >= 60)
             node = dev.kill_leader()
             assert program.poll() is None
             program.kill()
-            assert 0 < done(state) < backlog, "the work was finished before the kill"
+            assert 0 < n_done(state) < backlog, "the work was finished before the kill"
             return node
 
         backlog = 3000
@@ -87,16 +87,16 @@ def test_every_read_equals_a_recount_despite_kills():
         try:
             first, second = (dev.start(*SLOW_WORKER, "count", "views") for _ in range(2))
             node = kill(first, "live")
-            before = done("live")
-            wait_for("the surviving worker", lambda: done("live") > before + 20)
+            before = n_done("live")
+            wait_for("the surviving worker", lambda: n_done("live") > before + 20)
             third = dev.start(*WORKER, "count", "views")  # starts while a node is down
-            wait_for("the backlog", lambda: done("live") >= backlog, every=0.1)
+            wait_for("the backlog", lambda: n_done("live") >= backlog, every=0.1)
             dev.dev("start", node)
 
             kill(dev.start(*SLOW_WORKER, "build", "views", 90), "building")
             generations = windows.query("SELECT id FROM window_generations WHERE state = 'building'")
             build = dev.start(*WORKER, "build", "views", 90)
-            wait_for("the rebuild under load", lambda: done("live") and build.poll() is not None, every=0.1)
+            wait_for("the rebuild under load", lambda: n_done("live") and build.poll() is not None, every=0.1)
             assert build.returncode == 0
             assert windows.query("SELECT id FROM window_generations") == generations, "the rebuild was not resumed"
             assert windows.query("SELECT DISTINCT generation FROM window_rows") == generations
@@ -109,8 +109,8 @@ def test_every_read_equals_a_recount_despite_kills():
         producer.close()
         topic = list(read_topic(dev.client(decode_responses=False), 3))
         assert len(topic) >= len(sent) and {value for _, _, value in topic} == meaning.keys()
-        wait_for("all records", lambda: done("live") == len(topic))
-        done("live")
+        wait_for("all records", lambda: n_done("live") == len(topic))
+        n_done("live")
         assert second.poll() is None and third.poll() is None
         committed = {row[3]: row[5] for row in cluster.call("HF.GROUP", "OFFSETS", "windows.views")}
         assert committed == windows.offsets("live")
