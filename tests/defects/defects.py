@@ -25,6 +25,11 @@ class Defect:
         self.case = case
         self.jepsen = jepsen          # arguments of holdfast-jepsen; None: it is not asked
 
+    @property
+    def cases(self):
+        """Pairs of a program and a test."""
+        return [case.split() for case in self.case.split(",") if case.strip()]
+
 
 def defect(name, rules, broken, *edits, case="", jepsen=None):
     DEFECTS.append(Defect(name, rules, broken, [Edit(*e) for e in edits], case, jepsen))

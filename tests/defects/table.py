@@ -45,7 +45,9 @@ PROGRAM_SECONDS = 600  # one program
 SEED_SECONDS = 20      # of processor time
 LOAD_SECONDS = 15
 NOTHING = "nothing"
-# The columns, and the folders besides src on which their programs depend.
+# Kills a test's process group when this script is killed. Otherwise a test that hangs by its defect would never end.
+TIED = ["setpriv", "--pdeathsig", "ALRM", "timeout", "--signal", "KILL", "infinity"]
+# The columns, and the folders besides src and include on which their programs depend.
 PARTS = {
     "cases": ("tests/schedules/", "tests/sim/", "tests/unit/", "tests/golden/", "tests/cluster/", "tests/clients/"),
     "sim": ("tests/sim/",),
@@ -55,7 +57,7 @@ PARTS = {
 
 def run(cmd, seconds, **env):
     """Returns the exit code and the output. On a timeout, kills the process group and returns None as the code."""
-    p = subprocess.Popen([*tasks.namespace(), *map(str, cmd)], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+    p = subprocess.Popen([*TIED, *tasks.namespace(), *map(str, cmd)], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                          stderr=subprocess.STDOUT, text=True, errors="replace", preexec_fn=os.setpgrp,
                          cwd=weave.ROOT, env=dict(os.environ, **env))
     try:
@@ -82,14 +84,14 @@ class Cases:
             return run([path], PROGRAM_SECONDS, CK_FORK="yes", CK_DEFAULT_TIMEOUT=str(TEST_SECONDS),
                        HF_TEST_NAME=test, HOLDFAST_DEFECT=defect)[0] == 0
         [script] = [word for word in self.suites[program].command if word.endswith(".py")]
-        env = tasks.environment(suites.jobs_of(self.suites[program])[0], is_short=False)
-        env.update(HOLDFASTD=str(self.build / "holdfastd"), HOLDFAST_DEFECT=defect)
+        env = tasks.environment(suites.jobs_of(self.suites[program])[0], is_short=False, folder=self.build)
+        env["HOLDFAST_DEFECT"] = defect
         code, out = run([sys.executable, weave.ROOT / script, test], PROGRAM_SECONDS, **env)
         return code == 0 and (defect != "" or not re.search(r"(?m)^skip ", out))
 
     def problems(self, d):
         found = []
-        for program, test in cases_of(d):
+        for program, test in d.cases:
             if not self.without_defect(program, test):
                 found.append(f"{test} of {program} fails or is skipped without it")
             elif self.passes(program, test, d.id):
@@ -141,7 +143,7 @@ class Results:
     def __init__(self, path, files):
         self.path, self.lock = path, threading.Lock()
         self.rows = self.read()
-        self.trees = {part: digest(files, ("src/", *folders)) for part, folders in PARTS.items()}
+        self.trees = {part: digest(files, ("src/", "include/", *folders)) for part, folders in PARTS.items()}
 
     def read(self):
         return json.loads(self.path.read_text()) if self.path.exists() else {}
@@ -178,10 +180,6 @@ def digest(files, folders):
     return h.hexdigest()
 
 
-def cases_of(d):
-    return [c.split() for c in d.case.split(",") if c.strip()]
-
-
 def judge(results, name, d):
     """Returns the problem with a row, or None."""
     cases, sim, jepsen = (results.get(name, part) for part in ("cases", "sim", "jepsen"))
@@ -196,11 +194,11 @@ def judge(results, name, d):
 
 
 def cell_of_cases(cases, d):
-    if not d or not cases_of(d):
+    if not d or not d.cases:
         return ""
     if cases is None:
         return "?"
-    return "; ".join(cases["problems"] or [f"{p}: {test.removeprefix('test_')}" for p, test in cases_of(d)])
+    return "; ".join(cases["problems"] or [f"{p}: {test.removeprefix('test_')}" for p, test in d.cases])
 
 
 def line_of(results, name, d):
@@ -293,7 +291,7 @@ def main():
 
 
 def parts_for(args, d):
-    cases = ["cases"] if d and cases_of(d) else []
+    cases = ["cases"] if d and d.cases else []
     if args.jepsen:
         return ["jepsen"] if d is None or d.jepsen else []
     if args.named:
@@ -305,7 +303,7 @@ def targets_for(build, todo):
     """Linking all tests would take longer than a few rows."""
     files = [os.path.relpath(target["filename"][0], build)
              for target in json.loads((build / "meson-info/intro-targets.json").read_text())]
-    programs = {program for _, d, parts in todo if "cases" in parts for program, _ in cases_of(d)}
+    programs = {program for _, d, parts in todo if "cases" in parts for program, _ in d.cases}
     programs |= {{"sim": "sim", "jepsen": "holdfast-jepsen"}.get(part) for _, _, parts in todo for part in parts}
     has_nodes = any(program and ("/" in program or program == "holdfast-jepsen") for program in programs)
     return [file for file in files if os.path.basename(file) in programs] + (tasks.SERVERS + tasks.SHIMS) * has_nodes
@@ -326,6 +324,8 @@ def work(args, build, results, rows):
         with lock:
             done[0] += 1
             print(f"[{done[0]}/{len(todo)}] {time.monotonic() - began:.0f} s {line_of(results, name, d)}", flush=True)
+            if args.named and (why := judge(results, name, d)):  # tests/run keeps it even after an interruption
+                print(f"FAIL {name}: {why}", flush=True)
 
     with concurrent.futures.ThreadPoolExecutor(1 if args.jepsen else args.jobs) as pool:
         for future in [pool.submit(one, *row) for row in todo]:

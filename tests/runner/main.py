@@ -4,7 +4,8 @@ are missing). Ends with `N passed, N failed, N skipped`.
 
   tests/run                the quick tier
   tests/run rest           what CI adds to it; `ci` runs both
-  tests/run full           everything that a release must pass. It continues where the last run on these files ended.
+  tests/run full           everything that a release must pass. It continues where the last run on these files ended,
+                           and keeps the failures of that run.
   tests/run long           the same with far more seeds and rounds; takes hours
   tests/run NAME ...       the suites with this name or part of a name, such as store, sql_named, unit or cluster/acl
   tests/run asan NAME ...  the same on another build: asan, tsan or release
@@ -12,7 +13,6 @@ are missing). Ends with `N passed, N failed, N skipped`.
 Names and builds also select a part of a tier, as in `tests/run full tsan`."""
 import argparse
 import dataclasses
-import json
 import os
 import signal
 import sys
@@ -25,6 +25,7 @@ import table
 import tasks
 from build import meson_tests
 from needs import BUILDS
+from progress import Progress
 
 FOLDER = table.TOP / "build-runner"
 SELECTIONS = {"quick": table.TIERS[:1], "rest": table.TIERS[1:2], "ci": table.TIERS[:2], "full": table.TIERS[:3],
@@ -33,7 +34,6 @@ SELECTIONS = {"quick": table.TIERS[:1], "rest": table.TIERS[1:2], "ci": table.TI
 AIMS = {"quick": 11, "rest": 55, "ci": 66}
 CHANGED_SECONDS_MAX = 180  # of processor time, for the changed suites that CI takes from the full tier
 LONG_ROUNDS = 20
-LONG_ENV = {"HOLDFAST_LONG": "1", "HF_STORE_SEEDS": "200", "HF_JOURNAL_SEEDS": "4000", "HF_TEST_STATE_MIB": "4096"}
 FAILED = FOLDER / "failed.txt"  # the tier or "-", then the names of the jobs
 
 
@@ -51,7 +51,11 @@ def select(suites, tier, builds, names):
     else:
         jobs = list(dict.fromkeys(job for name in names for job in named(suites, name)))
     if tier in ("rest", "ci"):
-        jobs += table.jobs_for_changes(suites, changes.changed_paths() or [], CHANGED_SECONDS_MAX)
+        changed, omitted = table.jobs_for_changes(suites, changes.changed_paths() or [], CHANGED_SECONDS_MAX)
+        jobs += changed
+        if omitted:
+            print(f"not run: these changed suites of the full tier exceed the limit of {CHANGED_SECONDS_MAX} s:",
+                  *(job.name for job in omitted))
     if tier == "long":
         repeated = [job for job in jobs if "rounds" in job.suite.needs and job.build == "asan"]
         jobs += [dataclasses.replace(job, round=n) for job in repeated for n in range(2, LONG_ROUNDS + 1)]
@@ -62,54 +66,55 @@ def select(suites, tier, builds, names):
     return [job for job in jobs if not names or any(job.suite.has_name(name) for name in names)]
 
 
-class Progress:
-    """The jobs of a long tier that have passed with the files as they are now."""
-
-    def __init__(self, tier):
-        self.path, self.tree = FOLDER / f"passed-{tier}.json", changes.tree_id()
-        saved = json.loads(self.path.read_text(encoding="utf-8")) if self.path.exists() else {}
-        self.passed = saved.get(self.tree, {})  # the number of tests of each
-        self.expected_skips = (table.TOP / ".ci/expected-skips").read_text(encoding="utf-8").splitlines()
-
-    def add(self, job, result):
-        if not result.failures and all(f"{job.suite.name}/{skip.split(':')[0]}" in self.expected_skips
-                                       for skip in result.skips):
-            self.passed[job.name] = result.passed
-            new = self.path.with_suffix(".new")
-            new.write_text(json.dumps({self.tree: self.passed}), encoding="utf-8")
-            new.replace(self.path)
-
-
 def missing_rows(suites, builds):
     known = {suite.meson_test for suite in suites}
     missing = [*table.files_without_a_row(suites), *sorted({name for b in builds for name in meson_tests(b)} - known)]
     return [f"{name} has no row" for name in missing]
 
 
-def run(jobs, suites, tier, progress):
+def run(jobs, suites, tier, progress, is_strict):
     """Returns the results, and the task of each job."""
     is_short = not progress
     if not tasks.install_packages(jobs, is_short):
         return [("packages", report.Result(failures=["they could not be installed"]))], {}
     preparations, task_of = tasks.tasks_of(jobs, is_short)
     job_of = {task: job for job, task in task_of.items()}
-    results = []
+    results, ended, unprepared = [], set(), set()
+
+    def add(name, result, listed_name=None):
+        if is_strict:
+            report.fail_unexpected_skips(listed_name or name, result, is_short)
+        results.append((name, result))
+
+    def keep_failures(task, lines):
+        """A suite that lacks one of its programs proves nothing about the tree."""
+        if progress and task.log and unprepared.isdisjoint(task.after):
+            progress.keep_failures(task.name, lines, task.log)
+
     if not tasks.namespace():
-        results.append(("namespaces", report.Result(skips=["all: this system allows no network namespace, so the "
-                                                           "suites share its network"])))
+        add("namespaces", report.Result(skips=["all: this system allows no network namespace, so the suites share its "
+                                               "network"]))
     print(f"running {len(jobs)} suites; the logs are in {FOLDER / 'logs'}")
     failed = {job.name for job in jobs}  # including those that an interruption prevents
     try:
         for task in scheduler.run([*preparations, *job_of], FOLDER / "logs", tasks.CORES):
             job = job_of.get(task)
             result = report.result_of(task, "preparation" if not job else "test" if job.suite.meson_test else "suite")
-            report.print_result(task, result, is_whole=bool(job) and len(jobs) == 1)
-            results.append((job.name if job else task.name, result))
-            if job and not result.failures:
+            if job:
+                keep_failures(task, result.failures)  # before skips become failures, because they can be made good
+            elif result.skips:
+                unprepared.add(task)
+            ended.add(task)
+            add(task.name, result, job and job.suite.name)
+            is_passed = job and not result.failures and (not is_strict or unprepared.isdisjoint(task.after))
+            if is_passed:
                 failed.remove(job.name)
-            if job and progress and not any(r.skips for name, r in results if name in {t.name for t in task.after}):
-                progress.add(job, result)
+            if job and progress:
+                progress.set_passed(job.name, result.passed if is_passed else None)
+            report.print_result(task, result, is_whole=bool(job) and len(jobs) == 1)
     finally:
+        for task in job_of.keys() - ended:  # An interruption is no failure, but a test may have failed before it.
+            keep_failures(task, report.failed_tests(report.output_of(task)))
         FAILED.write_text("".join(f"{word}\n" for word in (tier or "-", *sorted(failed))), encoding="utf-8")
         costs = report.cost_lines(task for task in (*preparations, *job_of) if task.status is not None)
         (FOLDER / "costs.txt").write_text("".join(f"{line}\n" for line in costs), encoding="utf-8")
@@ -117,7 +122,10 @@ def run(jobs, suites, tier, progress):
         print(f"\nThe largest costs, as elapsed and processor time; {FOLDER / 'costs.txt'} has all:",
               *costs[:report.COSTS_SHOWN], sep="\n")
     built = {job.build for job, task in task_of.items() if job.build in BUILDS and task.log}
-    results.append(("tests/suites.txt", report.Result(failures=missing_rows(suites, built))))
+    missing = missing_rows(suites, built)
+    add("tests/suites.txt", report.Result(failures=missing))
+    if progress:  # a continued run may use fewer builds
+        progress.keep_failures("tests/suites.txt", missing)
     return results, task_of
 
 
@@ -127,6 +135,10 @@ def parse_arguments():
     parser.add_argument("words", nargs="*", metavar="TIER|BUILD|NAME")
     parser.add_argument("--failed", action="store_true", help="run what failed or was interrupted in the last run")
     parser.add_argument("--again", action="store_true", help="with full or long: also run what has already passed")
+    parser.add_argument("--forget-failures", action="store_true",
+                        help="with full or long: first discard the failures of earlier runs on these files")
+    parser.add_argument("--strict", action="store_true",
+                        help="fail on a skip that .ci/expected-skips does not list, as full and long always do")
     parser.add_argument("--list", action="store_true", help="print the selected suites and their usual costs")
     parser.add_argument("--write-costs", action="store_true", help="write the measured costs into tests/suites.txt")
     args = parser.parse_intermixed_args()
@@ -136,6 +148,8 @@ def parse_arguments():
     args.builds = [word for word in args.words if word in BUILDS]
     args.names = [word for word in args.words if word not in SELECTIONS and word not in BUILDS]
     args.tier = tiers[0] if tiers else None if args.words else "quick"
+    if args.forget_failures and args.tier not in ("full", "long"):
+        parser.error("--forget-failures requires the tier full or long")
     return args
 
 
@@ -158,24 +172,32 @@ def main():
         print(*(f"{job.seconds:6.0f} s {job.processor_seconds:6.0f} s  {job.name}" for job in jobs), sep="\n")
         return 0
     if args.tier == "long":
-        os.environ.update(LONG_ENV)
-    progress = Progress(args.tier) if args.tier in ("full", "long") else None
+        os.environ.update(tasks.LONG_ENV)
+    progress = Progress(FOLDER, args.tier) if args.tier in ("full", "long") else None
+    if progress and args.forget_failures:
+        progress.forget_failures()
     done = [job for job in jobs if progress and progress.tree and job.name in progress.passed and not args.again]
     if done:
         print(f"{len(done)} suites have already passed with these files")
     results = [(job.name, report.Result(passed=progress.passed[job.name])) for job in done]
-    more, task_of = run([job for job in jobs if job not in done], suites, args.tier, progress)
-    if args.write_costs:
+    more, task_of = run([job for job in jobs if job not in done], suites, args.tier, progress,
+                        is_strict=args.strict or bool(progress))
+    if args.write_costs:  # The seeded defects are omitted, because their run may have been a continuation.
         table.write_costs({job.suite.name: task.used for job, task in task_of.items()
-                           if task.status == 0 and job.build == job.suite.builds[0][0]})
+                           if task.status == 0 and job.build == job.suite.builds[0][0]
+                           and "defects" not in job.suite.needs})
     minutes = sum(os.times()[2:4]) / 60
     print(f"\n{time.monotonic() - began:.0f} s, and {minutes:.1f} minutes of processor time")
     if minutes > AIMS.get(args.tier, minutes):
         print(f"warning: the aim for this tier is {AIMS[args.tier]} minutes of processor time")
+    if progress and (earlier := progress.earlier_failures(more)):
+        print("Earlier runs on these files have failed, and a repetition does not undo that. If the cause was outside "
+              "the files, --forget-failures discards them.")
+        more += earlier
     if args.tier == "full" and not any(result.failures for _, result in more):
         left = [job for job in table.jobs_of_tiers(suites, SELECTIONS["full"]) if job.name not in progress.passed]
         if left:
-            print(f"{len(left)} suites of the full tier have not passed yet, or have skipped a test unexpectedly")
+            print(f"{len(left)} suites of the full tier have not passed yet")
         elif progress.tree == changes.tree_id() and changes.record_full():
             print(f"The full tier has passed. Commit {changes.LAST_FULL}.")
     return report.print_totals(results + more)

@@ -2,9 +2,12 @@
 import dataclasses
 import re
 
+from changes import TOP
+
 SKIP_STATUS = 77  # of a program that is a single test, as for meson
 EXCERPT_LINES, EXCERPT_COLUMNS = 120, 500
 COSTS_SHOWN = 20
+ONLY_IN_FULL = "runs only in ./tests/run full"
 
 
 @dataclasses.dataclass
@@ -15,15 +18,23 @@ class Result:
     output: str = ""
 
 
+def output_of(task):
+    return task.log.read_text(encoding="utf-8", errors="replace") if task.log else ""
+
+
+def failed_tests(output):
+    return list(dict.fromkeys(re.findall(r"(?m)^FAIL (.*)", output)))
+
+
 def result_of(task, kind):
     """kind is "suite" for a program that ends with `N passed, N failed` and prints `skip TEST: REASON` and
     `FAIL TEST: REASON`, "test" for one that may instead be a single test, and "preparation" otherwise."""
-    output = task.log.read_text(encoding="utf-8", errors="replace") if task.log else ""
+    output = output_of(task)
     result = Result(skips=re.findall(r"(?m)^skip (.*)", output), output=output)
     counts = re.findall(r"(?m)^(\d+) passed, (\d+) failed", output)
     if counts and kind != "preparation":
         result.passed, failed = map(int, counts[-1])
-        result.failures = (re.findall(r"(?m)^FAIL (.*)", output) + ["see its log"] * failed)[:failed]
+        result.failures = (failed_tests(output) + ["see its log"] * failed)[:failed]
     elif kind == "test" and task.status == SKIP_STATUS:
         return Result(skips=[f"all: {' '.join(output.split())}"], output=output)
     elif kind == "test" and task.status == 0:
@@ -34,6 +45,16 @@ def result_of(task, kind):
     elif kind != "preparation" and not (result.passed or result.failures or result.skips):
         result.failures = ["no test ran"]
     return result
+
+
+def fail_unexpected_skips(name, result, is_short):
+    """name is that of a suite or a preparation. A short run is expected to skip the tests of the full tier."""
+    expected = (TOP / ".ci/expected-skips").read_text(encoding="utf-8").splitlines()
+    for skip in list(result.skips):
+        test, _, reason = skip.partition(": ")
+        if f"{name}/{test}" not in expected and not (is_short and reason == ONLY_IN_FULL):
+            result.skips.remove(skip)
+            result.failures.append(f"{test} was skipped unexpectedly: {reason}")
 
 
 def print_result(task, result, is_whole):

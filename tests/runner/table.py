@@ -138,15 +138,16 @@ def jobs_of_tiers(suites, tiers):
 
 
 def jobs_for_changes(suites, paths, processor_seconds_max):
-    """The jobs of the full tier whose suites have changed, as many as fit into the budget. The paths of the latest
-    changes come first. CI makes no further build for them."""
+    """Returns the jobs of the full tier whose suites have changed: those that fit into the budget, and the others. The
+    paths of the latest changes come first. CI makes no further build for them."""
     built = {NO_BUILD, *(job.build for job in jobs_of_tiers(suites, ("quick", "ci")))}
     candidates = [job for job in jobs_of_tiers(suites, ("full",))
-                  if job.build in built and "last" not in job.suite.needs]
-    chosen = []
-    for path in paths:
-        for job in candidates:
-            if job.suite.has_file(path) and job not in chosen and job.processor_seconds <= processor_seconds_max:
-                chosen.append(job)
-                processor_seconds_max -= job.processor_seconds
-    return chosen
+                  if job.build in built and job.suite.needs.isdisjoint({"last", "defects"})]
+    chosen, omitted = [], []
+    for job in dict.fromkeys(job for path in paths for job in candidates if job.suite.has_file(path)):
+        if job.processor_seconds <= processor_seconds_max:
+            chosen.append(job)
+            processor_seconds_max -= job.processor_seconds
+        else:
+            omitted.append(job)
+    return chosen, omitted

@@ -1,5 +1,6 @@
 """Turns jobs into tasks for the scheduler: the packages, builds and programs that they need, and their commands."""
 import functools
+import importlib
 import os
 import re
 import shutil
@@ -10,7 +11,7 @@ import sys
 from build import folder_of, meson_tests
 from needs import BUILDS, NEEDS, PACKAGES_OF_ALL, RELEASES
 from scheduler import Task
-from table import NO_BUILD, TOP
+from table import NO_BUILD, TOP, read
 
 CORES = len(os.sched_getaffinity(0))
 # What suites on real processes run. The libraries are small.
@@ -20,6 +21,7 @@ SHIMS = ["tests/jepsen/libholdfast_clock.so", "tests/jepsen/libholdfast_disk.so"
 MAN_PAGES = ["holdfast.1", "holdfastd.8", "holdfast.conf.5", "holdfast-jepsen.1"]
 TIMEOUT_SECONDS, TIMEOUT_FACTOR = 900, 10  # for hangs: the former plus the usual time multiplied by the latter
 BATCH_TIMEOUT_SECONDS = 1800  # more, because the other tasks come first
+LONG_ENV = {"HOLDFAST_LONG": "1", "HF_STORE_SEEDS": "200", "HF_JOURNAL_SEEDS": "4000", "HF_TEST_STATE_MIB": "4096"}
 
 
 def is_long():
@@ -37,9 +39,18 @@ def namespace():
     return prefix if subprocess.call([*prefix, "true"], stderr=subprocess.DEVNULL) == 0 else []
 
 
+@functools.cache
+def needs_of_defects():
+    """The needs of the suites whose tests the catalogue of seeded defects names."""
+    sys.path.append(str(TOP / "tests/defects"))
+    programs = {program for d in importlib.import_module("catalogue").DEFECTS for program, _ in d.cases}
+    return {need for suite in read() if suite.name in programs for need in suite.needs}
+
+
 def needs_of(job, is_short):
     """Without the releases before the last in a short run, whose tests skip themselves."""
-    names = (job.suite.needs | {job.build}) & NEEDS.keys()
+    implied = needs_of_defects() if "defects" in job.suite.needs else set()
+    names = (job.suite.needs | implied | {job.build}) & NEEDS.keys()
     return sorted(names - {"earlier"} if is_short else names)
 
 
@@ -51,8 +62,8 @@ def install_packages(jobs, is_short):
     return subprocess.call(["bash", "-c", script, "bash", *PACKAGES_OF_ALL.split(), *sorted(packages)], cwd=TOP) == 0
 
 
-def environment(job, is_short):
-    folder = folder_of(job.build)
+def environment(job, is_short, folder=None):
+    folder = folder or folder_of(job.build)
     # With its defaults (256 MB, 30 frames), ASan spends a third of a test's time on page faults and stack traces.
     asan = "detect_leaks=1:abort_on_error=0" + ("" if is_long() else ":quarantine_size_mb=64:malloc_context_size=6")
     if job.suite.is_batch:  # These measure no resident memory, and what ASan returns to the system is faulted in again.
@@ -71,6 +82,9 @@ def environment(job, is_short):
         "HOLDFAST_JEPSEN": str(folder / "tests/jepsen/holdfast-jepsen"),
     }
     env.pop("HF_TEST_SHORT", None)
+    if "defects" in job.suite.needs:  # Its cases have their usual size, and the I/O threads of their own suites.
+        for variable in ("HF_TEST_IO_THREADS", *LONG_ENV):
+            env.pop(variable, None)
     # A suite of a later tier runs whole, unless that would build the earlier releases.
     if is_short and (job.tier in ("quick", "ci") or "earlier" in job.suite.needs):
         env["HF_TEST_SHORT"] = "1"
@@ -145,6 +159,8 @@ def tasks_of(jobs, is_short):
             if name in RELEASES and job.build in BUILDS:  # releases.py looks at the server
                 title += "@asan" * (job.build == "asan")
                 env, server = f"export HOLDFASTD=build-{job.build}/holdfastd; ", after[:1]
+            elif name in RELEASES:
+                env = "export HOLDFASTD=/dev/null; "  # like a server without ASan
             if need.command:
                 after.append(programs.setdefault(title, shell_task(
                     title, f"{env}. tests/runner/programs.sh; {need.command}", need.seconds, need.processor_seconds,
