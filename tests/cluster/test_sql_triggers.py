@@ -5,7 +5,9 @@ import functools
 import itertools
 import json
 import pathlib
+import sqlite3
 import tempfile
+from contextlib import closing
 
 from harness import HOLDFASTD, SUITE, Cluster, at, run_tests, tool, wait_for
 from hrana_wire import Stream, refusal
@@ -36,6 +38,10 @@ MIGRATIONS = [
     (["DROP TABLE orders", "CREATE VIEW orders AS SELECT 1"], True),
     ([*REBUILD, *REBUILD], True),
     ([*REBUILD, trigger(), *REBUILD], True),
+    ([*REBUILD, "DROP TRIGGER IF EXISTS capture"], True),
+    (["DROP TRIGGER capture", trigger(), *REBUILD], True),
+    ([RENAME, "DROP TABLE old", "CREATE TABLE old(v)"], True),
+    (["CREATE TABLE json_each(v)", *REBUILD], True),
     ([*REBUILD, trigger(name="CAPTURE")], False),
     (["DROP TRIGGER capture", *REBUILD], False),
     ([RENAME, TABLE, "DROP TRIGGER capture"], False),
@@ -150,9 +156,9 @@ def test_the_pragma_belongs_to_its_stream_and_the_switch_acts_at_the_commit():
     assert "levels of trigger recursion" in error_of(node, "SQL.EXEC", "UPDATE orders SET data = 1")
 
 
-def migrate(node, pattern, statements, *options, code=0):
+def migrate(node, pattern, statements, *options, code=0, pragma="foreign_keys=OFF"):
     with tempfile.TemporaryDirectory() as folder:
-        pathlib.Path(folder, "1.sql").write_text(";\n".join(["PRAGMA foreign_keys=OFF", *statements]))
+        pathlib.Path(folder, "1.sql").write_text(";\n".join([f"PRAGMA {pragma}", *statements]))
         return run(node, "database", "migrate", pattern, folder, *options, code=code)
 
 
@@ -173,6 +179,39 @@ def test_the_server_and_the_tool_find_the_same_losses():
             node.wait_log(f"database={apart} table=")
         assert [lost(node, name) for name in (apart, nested, whole)] == [["capture"] * loses] * 3, statements
         assert node.call("SQL.QUERY", "DATABASE", whole, "SELECT name FROM holdfast_migrations")[3] == [[b"1"]]
+
+
+def test_the_tool_follows_savepoints():
+    node = shared_node()
+    for undone, kept, loses in (["DROP TRIGGER capture"], REBUILD, True), (REBUILD, [], False):
+        statements = ["SAVEPOINT s", *undone, "ROLLBACK TO s", *kept, "RELEASE s"]
+        said = migrate(node, create(node), statements, "--require-triggers", code=int(loses))
+        assert ("its trigger capture" in said) == loses, said
+
+
+def test_a_migration_does_not_notice_the_statements_of_the_tool():
+    node = shared_node()
+    setup = [TABLE, "INSERT INTO orders VALUES (5, 0), (6, 0), (7, 0)", "CREATE VIEW v AS SELECT 1",
+             "CREATE TABLE seen(changes, total, id, objects, temporary, records)",
+             *(f"CREATE TRIGGER {name} AFTER DELETE ON orders BEGIN SELECT 1; END" for name in "abc")]
+    observe = ("INSERT INTO seen SELECT changes(), total_changes(), last_insert_rowid(),"
+               "(SELECT count(*) FROM sqlite_schema), (SELECT count(*) FROM sqlite_temp_schema),"
+               "(SELECT group_concat(name || applied_at) FROM holdfast_migrations)")
+    statements = [observe]
+    for change in "DROP TRIGGER a", RENAME, "ALTER TABLE old RENAME TO orders", "DROP VIEW v", "DROP TABLE orders":
+        statements += ["UPDATE seen SET id = id", "INSERT INTO seen(id) VALUES (0), (0), (0), (0)", change, observe]
+    for pragma, record in ("foreign_keys=ON", "1"), ("foreign_keys=OFF", "10"):
+        name = next(names)
+        node.call("SQL.DATABASE", "CREATE", name)
+        execute(node, name, *setup)
+        migrate(node, name, statements, "--require-triggers", pragma=pragma)
+        with tempfile.NamedTemporaryFile() as file:
+            for script in ([*setup, f"CREATE TABLE holdfast_migrations AS SELECT '{record}' name, '' applied_at"],
+                           [f"PRAGMA {pragma}", *statements]):
+                with closing(sqlite3.connect(file.name)) as db:
+                    db.text_factory = bytes
+                    expected = [list(row) for row in db.executescript(";".join(script)).execute("SELECT * FROM seen")]
+        assert node.call("SQL.QUERY", "DATABASE", name, "SELECT * FROM seen")[3] == expected
 
 
 def test_what_is_rolled_back_changes_no_notice():

@@ -113,6 +113,17 @@ bool hf_ddl_parse(struct hf_slice sql, struct hf_ddl *out)
     return out->kind != NULL && out->name.len != 0;
 }
 
+/* ON is reserved, so it cannot occur earlier without quotes. */
+struct hf_slice hf_ddl_trigger_table(struct hf_slice sql)
+{
+    struct hf_slice table;
+
+    while (sql.len != 0 && !hf_slice_is(hf_ddl_token(&sql), "on"))
+        continue;
+    table = hf_ddl_token(&sql);
+    return skip_word(&sql, ".") ? hf_ddl_token(&sql) : table;
+}
+
 struct hf_slice hf_ddl_skip(struct hf_slice sql)
 {
     while (skip_word(&sql, ";"))

@@ -14,6 +14,8 @@ struct hf_ddl {
 
 /* Reports whether the first statement of the text is CREATE, DROP or ALTER. It reads only the first few words. */
 bool hf_ddl_parse(struct hf_slice sql, struct hf_ddl *out);
+/* Returns the token of the table in a CREATE TRIGGER statement. */
+struct hf_slice hf_ddl_trigger_table(struct hf_slice sql);
 /* Returns the text after the first statement. Each statement in the body of a trigger counts separately. */
 struct hf_slice hf_ddl_skip(struct hf_slice sql);
 /* Removes the next word, quoted text or other character, and returns it; at the end it is empty. */

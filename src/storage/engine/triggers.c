@@ -89,17 +89,6 @@ static int put_each(sqlite3 *db, const char *query, const char *name, struct hf_
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
-/* Returns the token of the table in CREATE TRIGGER. ON is reserved, so it cannot occur earlier without quotes. */
-static struct hf_slice table_of_trigger(struct hf_slice sql)
-{
-    struct hf_slice table;
-
-    while (sql.len != 0 && !hf_slice_is(hf_ddl_token(&sql), "on"))
-        continue;
-    table = hf_ddl_token(&sql);
-    return hf_slice_is(hf_ddl_token(&sql), ".") ? hf_ddl_token(&sql) : table;
-}
-
 /* A statement that does nothing because of IF EXISTS or IF NOT EXISTS has no events, except for a view. Those change no
  * record. */
 static int foresee(sqlite3 *db, struct hf_slice sql, const struct hf_ddl *ddl, const char *name, struct hf_buf *other,
@@ -111,7 +100,7 @@ static int foresee(sqlite3 *db, struct hf_slice sql, const struct hf_ddl *ddl, c
 
     if (strcmp(ddl->kind, "trigger") == 0)
         return creates ? put_each(db, "SELECT ?1 WHERE NOT EXISTS (" TRIGGERS_BY("name") ")", name, events,
-                                  HF_TRIGGER_ATTACHED, unquote(table_of_trigger(sql), other))
+                                  HF_TRIGGER_ATTACHED, unquote(hf_ddl_trigger_table(sql), other))
                        : put_each(db, TRIGGERS_BY("name"), name, events, HF_TRIGGER_DROPPED, "");
     if (strcmp(ddl->kind, "table") == 0 && sqlite3_table_column_metadata(db, "main", name, NULL, NULL, NULL, NULL, NULL,
                                                                          NULL) == (creates ? SQLITE_OK : SQLITE_ERROR))

@@ -18,6 +18,8 @@
 #define REPLY_S 3600
 /* Further lost triggers are only counted, except in JSON. */
 #define WARNINGS_MAX 20u
+/* The first attempt learns the triggers. A third one is needed only if another client has changed them meanwhile. */
+#define ATTEMPTS_MAX 10u
 
 enum result { MIGRATED, CURRENT, DROPPED, STOPPED, FAILED, UNKNOWN, N_RESULTS };
 
@@ -48,7 +50,8 @@ struct job {
     const struct migration *current; /* that the error concerns, or NULL */
     uint32_t line;
     struct hf_buf error;
-    struct hf_buf lost; /* three slices for each lost trigger: the migration, the table and its name */
+    struct hf_buf lost;     /* three slices for each lost trigger: the migration, the table and its name */
+    struct hf_buf triggers; /* as last returned by a triggers_step */
     bool is_unavailable;
 };
 
@@ -176,6 +179,38 @@ static void note_lost(struct job *j, struct hf_step_result *found)
     }
 }
 
+/* Returns whether the migration has stopped because it expected other triggers. */
+static bool learn_triggers(struct job *j, struct hf_results results)
+{
+    struct hf_step_result list = {0}, r = {0};
+    struct hf_slice triggers;
+
+    for (uint32_t step = 0; step <= j->current->triggers_step; step++)
+        if (!hf_result_next(&results.steps, &list))
+            return false;
+    if (list.row_count != 1 || !hf_result_next(&results.steps, &r) || !hf_slice_is(r.code, "SQLITE_CONSTRAINT"))
+        return false;
+    j->triggers.len = 0;
+    triggers = hf_sql_value_read(&list.rows).bytes;
+    hf_buf_put(&j->triggers, triggers.ptr, triggers.len);
+    return true;
+}
+
+static bool send_migration(struct job *j, struct hf_results *results)
+{
+    for (unsigned n = 0; n < ATTEMPTS_MAX; n++) {
+        struct hf_buf pipeline = {0};
+        bool is_answered;
+
+        migration_put_pipeline(j->current, hf_buf_slice(&j->triggers), &pipeline);
+        is_answered = send_pipeline(j, &pipeline, results);
+        hf_buf_free(&pipeline);
+        if (!is_answered || !learn_triggers(j, *results))
+            return is_answered;
+    }
+    return fail(j, FAILED, "another client keeps changing the triggers; run the command again");
+}
+
 static bool apply(struct job *j, size_t i)
 {
     const struct migration *m = &j->run->migrations.at[i];
@@ -183,7 +218,7 @@ static bool apply(struct job *j, size_t i)
     struct hf_step_result r, lost = {0};
 
     j->current = m;
-    if (!send_pipeline(j, &m->pipeline, &results))
+    if (!send_migration(j, &results))
         return false;
     if (results.count != m->lines.len / 4)
         return fail(j, UNKNOWN, "the reply of the cluster is malformed");
@@ -233,7 +268,7 @@ static void migrate_database(struct job *j)
     bool is_ok;
 
     j->result = CURRENT;
-    j->error.len = j->lost.len = j->line = 0;
+    j->error.len = j->lost.len = j->triggers.len = j->line = 0;
     if (j->run->options->selects_tenants && !enter_tenant(j))
         return;
     is_ok = read_records(j);
@@ -439,6 +474,7 @@ static void run_jobs(struct run *run, const struct hf_tool *tool)
         hf_tool_request_free(&jobs[i].request);
         hf_buf_free(&jobs[i].error);
         hf_buf_free(&jobs[i].lost);
+        hf_buf_free(&jobs[i].triggers);
         hf_free(jobs[i].is_recorded);
     }
     hf_free(jobs);

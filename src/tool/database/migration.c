@@ -27,7 +27,8 @@
 
 struct script {
     struct hf_buf statements; /* each as its line in a u32 and a slice */
-    uint32_t n;               /* of their steps */
+    uint32_t n, n_replayed;   /* their number; the most steps that their replay needs */
+    bool may_lose_triggers;
     bool disables_foreign_keys;
 };
 
@@ -61,11 +62,20 @@ static bool sets_foreign_keys(struct hf_slice sql, struct hf_slice *value)
     return is_word(name, "foreign_keys") && (hf_slice_is(next, "=") || hf_slice_is(next, "("));
 }
 
-/* Whether the statement drops a trigger, or drops or renames what can have one. */
-static bool affects_triggers(struct hf_slice sql, struct hf_ddl *ddl)
+enum effect { NO_EFFECT, CREATES_TRIGGER, DROPS_TRIGGER, DROPS_TABLE, RENAMES_TABLE, USES_SAVEPOINT };
+
+/* A view counts as a table. */
+static enum effect effect_on_triggers(struct hf_slice sql, struct hf_ddl *ddl)
 {
-    return hf_ddl_parse(sql, ddl) && strcmp(ddl->kind, "index") != 0 &&
-           (strcmp(ddl->verb, "drop") == 0 || ddl->new_name.len != 0);
+    struct hf_slice rest = sql, first = hf_ddl_token(&rest);
+
+    if (hf_slice_is(first, "savepoint") || hf_slice_is(first, "release") || hf_slice_is(first, "rollback"))
+        return USES_SAVEPOINT;
+    if (!hf_ddl_parse(sql, ddl) || strcmp(ddl->kind, "index") == 0)
+        return NO_EFFECT;
+    if (strcmp(ddl->kind, "trigger") == 0)
+        return strcmp(ddl->verb, "drop") == 0 ? DROPS_TRIGGER : CREATES_TRIGGER;
+    return strcmp(ddl->verb, "drop") == 0 ? DROPS_TABLE : ddl->new_name.len != 0 ? RENAMES_TABLE : NO_EFFECT;
 }
 
 /* The whole file becomes one transaction, in which BEGIN would fail and PRAGMA foreign_keys would have no effect.
@@ -73,6 +83,7 @@ static bool affects_triggers(struct hf_slice sql, struct hf_ddl *ddl)
 static const char *take_statement(struct script *s, const struct hf_split *split, uint32_t line)
 {
     struct hf_slice sql = hf_buf_slice(&split->sql), rest = sql, value;
+    enum effect effect;
 
     while (sql.len > 0 && sql.ptr[sql.len - 1] <= ' ')
         sql.len--;
@@ -90,8 +101,12 @@ static const char *take_statement(struct script *s, const struct hf_split *split
     }
     hf_buf_put_u32(&s->statements, line);
     hf_buf_put_slice(&s->statements, sql);
-    s->n += affects_triggers(sql, &(struct hf_ddl){0}) ? 2 : 1;
-    return s->n > STATEMENTS_MAX ? "the migration has too many statements; split it" : NULL;
+    effect = effect_on_triggers(sql, &(struct hf_ddl){0});
+    s->may_lose_triggers |= effect == DROPS_TABLE || effect == RENAMES_TABLE;
+    s->n_replayed += effect != NO_EFFECT ? 2 : 0;
+    return ++s->n + (s->may_lose_triggers ? s->n_replayed : 0) > STATEMENTS_MAX
+               ? "the migration has too many statements; split it"
+               : NULL;
 }
 
 /* In the files of dbmate, goose and sql-migrate, the statements after this comment revert the migration. */
@@ -169,6 +184,11 @@ static uint32_t put_step(struct migration *m, uint32_t line, struct hf_slice sql
     return number;
 }
 
+static void put_text_arg(struct hf_buf *args, struct hf_slice text)
+{
+    hf_sql_arg_put(args, hf_slice_str(""), &(struct hf_sql_value){.type = HF_SQL_TEXT, .bytes = text});
+}
+
 /* The parameters of the statement are the first n_args of the name and the checksum. */
 static uint32_t put_own_step(struct migration *m, const char *sql, unsigned n_args)
 {
@@ -176,82 +196,147 @@ static uint32_t put_own_step(struct migration *m, const char *sql, unsigned n_ar
     uint32_t number;
 
     for (unsigned i = 0; i < n_args; i++)
-        hf_sql_arg_put(
-            &args, hf_slice_str(""),
-            &(struct hf_sql_value){.type = HF_SQL_TEXT, .bytes = hf_slice_str(i == 0 ? m->name : m->checksum)});
+        put_text_arg(&args, hf_slice_str(i == 0 ? m->name : m->checksum));
     number = put_step(m, 0, hf_slice_str(sql), hf_buf_slice(&args));
     hf_buf_free(&args);
     return number;
 }
 
-/* Until the migration ends, the table of migrations also has a row for each trigger of a table that it has dropped or
- * renamed: a name that no file can have, the table, and the trigger. */
-#define IS_NOTE "name GLOB '/*'"
+/* The statements of the file would notice a write between them, for example in changes(). Their effect on triggers is
+ * therefore replayed after the last one, on temporary rows of the table of migrations. A row has a name that no file
+ * can have, a table, and a trigger. It is either a trigger that exists at that point of the replay, or a note that the
+ * table was dropped or renamed with that trigger. */
+#define TRIGGERS             "(SELECT json_group_object(name, tbl_name) FROM sqlite_schema WHERE type = 'trigger')"
+#define IS_TEMPORARY         "name GLOB '/*'"
+#define EXISTING             "'/exists/'"
+#define IS_EXISTING          "name GLOB '/exists/*'"
+#define IS_ON_TABLE          IS_EXISTING " AND checksum = ?1 COLLATE NOCASE"
+#define NOTE(table, trigger) "'/' || hex(lower(" table ")) || '/' || lower(" trigger ")"
 #define IS_LOST                                                                                                        \
-    IS_NOTE " AND lower(checksum) IN (SELECT lower(name) FROM sqlite_schema WHERE type IN ('table', 'view'))"          \
-            " AND name NOT IN (SELECT " NOTE_NAME " FROM sqlite_schema WHERE type = 'trigger')"
-#define NOTE_NAME "'/' || hex(lower(tbl_name)) || '/' || lower(name)"
+    IS_TEMPORARY " AND NOT " IS_EXISTING                                                                               \
+                 " AND lower(checksum) IN (SELECT lower(name) FROM sqlite_schema WHERE type IN ('table', 'view'))"     \
+                 " AND name NOT IN (SELECT " NOTE("tbl_name", "name") " FROM sqlite_schema WHERE type = 'trigger')"
 
-/* Precedes the statement. Returns whether it has added a step. */
-static bool put_note_step(struct migration *m, uint32_t line, struct hf_slice sql)
+/* The parameters of the statement are these tokens without their quotes. The second one may be empty. */
+static void put_step_with_names(struct migration *m, uint32_t line, const char *sql, struct hf_slice first,
+                                struct hf_slice second)
 {
-    static const char note[] = "INSERT OR IGNORE INTO " MIGRATIONS_TABLE " SELECT " NOTE_NAME ", tbl_name, name"
-                               " FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE";
-    static const char forget[] =
-        "DELETE FROM " MIGRATIONS_TABLE " WHERE " IS_NOTE " AND applied_at COLLATE NOCASE IN"
-        " (SELECT name FROM sqlite_schema WHERE type = 'trigger' AND name = ?1 COLLATE NOCASE)";
+    const struct hf_slice tokens[] = {first, second};
     struct hf_buf name = {0}, args = {0};
-    struct hf_ddl ddl;
 
-    if (!affects_triggers(sql, &ddl))
-        return false;
-    hf_ddl_unquote(ddl.name, &name);
-    hf_sql_arg_put(&args, hf_slice_str(""), &(struct hf_sql_value){.type = HF_SQL_TEXT, .bytes = hf_buf_slice(&name)});
-    put_step(m, line, hf_slice_str(strcmp(ddl.kind, "trigger") == 0 ? forget : note), hf_buf_slice(&args));
+    for (size_t i = 0; i < 2 && tokens[i].len != 0; i++) {
+        name.len = 0;
+        hf_ddl_unquote(tokens[i], &name);
+        put_text_arg(&args, hf_buf_slice(&name));
+    }
+    put_step(m, line, hf_slice_str(sql), hf_buf_slice(&args));
     hf_buf_free(&name);
     hf_buf_free(&args);
-    return true;
 }
 
-static void put_lost_steps(struct migration *m, bool requires_triggers)
+static void replay(struct migration *m, uint32_t line, struct hf_slice sql)
 {
+    static const char create[] =
+        "INSERT OR IGNORE INTO " MIGRATIONS_TABLE " VALUES (" EXISTING " || lower(?1), ?2, ?1)";
+    static const char forget[] =
+        "DELETE FROM " MIGRATIONS_TABLE " WHERE " IS_TEMPORARY " AND applied_at COLLATE NOCASE IN"
+        " (SELECT applied_at FROM " MIGRATIONS_TABLE " WHERE name = " EXISTING " || lower(?1))";
+    static const char note[] =
+        "INSERT OR IGNORE INTO " MIGRATIONS_TABLE
+        " SELECT " NOTE("checksum", "applied_at") ", checksum, applied_at FROM " MIGRATIONS_TABLE " WHERE " IS_ON_TABLE;
+    static const char drop[] = "DELETE FROM " MIGRATIONS_TABLE " WHERE " IS_ON_TABLE;
+    static const char move[] = "UPDATE " MIGRATIONS_TABLE " SET checksum = ?2 WHERE " IS_ON_TABLE;
+    const struct hf_slice none = {0};
+    struct hf_ddl ddl = {0};
+    enum effect effect = effect_on_triggers(sql, &ddl);
+
+    if (effect == USES_SAVEPOINT) {
+        put_step(m, line, sql, none);
+    } else if (effect == CREATES_TRIGGER) {
+        put_step_with_names(m, line, create, ddl.name, hf_ddl_trigger_table(sql));
+    } else if (effect == DROPS_TRIGGER) {
+        put_step_with_names(m, line, forget, ddl.name, none);
+    } else if (effect != NO_EFFECT) {
+        put_step_with_names(m, line, note, ddl.name, none);
+        put_step_with_names(m, line, effect == DROPS_TABLE ? drop : move, ddl.name, ddl.new_name);
+    }
+}
+
+static void put_lost_steps(struct migration *m, const struct script *s, bool requires_triggers)
+{
+    m->replay_step = put_own_step(m,
+                                  "INSERT OR IGNORE INTO " MIGRATIONS_TABLE " SELECT " EXISTING
+                                  " || lower(key), value, key FROM temp.json_each(?1)",
+                                  0);
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&s->statements)); hf_reader_left(&in) != 0;) {
+        uint32_t line = hf_read_u32(&in);
+
+        replay(m, line, hf_read_slice(&in));
+    }
     m->lost_step = put_own_step(m, "SELECT checksum, applied_at FROM " MIGRATIONS_TABLE " WHERE " IS_LOST, 0);
     if (requires_triggers)
         put_own_step(m, "UPDATE " MIGRATIONS_TABLE " SET applied_at = NULL WHERE " IS_LOST, 0);
-    put_own_step(m, "DELETE FROM " MIGRATIONS_TABLE " WHERE " IS_NOTE, 0);
+    put_own_step(m, "DELETE FROM " MIGRATIONS_TABLE " WHERE " IS_TEMPORARY, 0);
 }
 
 /* The record is inserted first, so that its primary key stops a second run. Without the enforcement of foreign keys,
- * the migration must not add violations. Until it ends, applied_at holds their earlier number. */
+ * the migration must not add violations. Until it ends, applied_at holds their earlier number.
+ *
+ * The file begins with changes() and total_changes() at 0, as on a new connection: the preceding write changes no row,
+ * and the stream's total begins below 0. */
 static void build_pipeline(struct migration *m, const struct script *s, const struct migrations *all)
 {
-    bool only_records = all->only_records, has_notes = false;
-    bool checks = s->disables_foreign_keys && !only_records;
+    bool only_records = all->only_records;
+    bool checks = s->disables_foreign_keys && !only_records, replays = s->may_lose_triggers && !only_records;
 
-    hf_pipeline_begin(&m->pipeline, HF_PIPELINE_CLOSE, &(struct hf_sql_stream){.foreign_keys_off = checks});
+    hf_pipeline_begin(&m->pipeline, HF_PIPELINE_CLOSE,
+                      &(struct hf_sql_stream){.foreign_keys_off = checks, .total_changes = checks ? -2 : -1});
     put_own_step(m, "BEGIN IMMEDIATE", 0);
     put_own_step(m,
                  "CREATE TABLE IF NOT EXISTS " MIGRATIONS_TABLE
                  "(name TEXT PRIMARY KEY, checksum TEXT NOT NULL, applied_at TEXT NOT NULL) WITHOUT ROWID",
                  0);
     m->record_step = put_own_step(m, "INSERT INTO " MIGRATIONS_TABLE " VALUES (?1, ?2, '')", 2);
+    if (replays) {
+        m->triggers_step = put_own_step(m, "SELECT " TRIGGERS, 0);
+        put_own_step(m, "UPDATE " MIGRATIONS_TABLE " SET applied_at = NULL WHERE " TRIGGERS " <> ?1", 0);
+    }
     if (checks)
         put_own_step(m, "UPDATE " MIGRATIONS_TABLE " SET applied_at = " VIOLATIONS " WHERE name = ?1", 1);
+    put_own_step(m, "DELETE FROM " MIGRATIONS_TABLE " WHERE 0", 0);
     for (struct hf_reader in = hf_reader(hf_buf_slice(&s->statements)); !only_records && hf_reader_left(&in) != 0;) {
         uint32_t line = hf_read_u32(&in);
-        struct hf_slice sql = hf_read_slice(&in);
 
-        has_notes |= put_note_step(m, line, sql);
-        put_step(m, line, sql, hf_slice(NULL, 0));
+        put_step(m, line, hf_read_slice(&in), hf_slice(NULL, 0));
     }
-    if (has_notes)
-        put_lost_steps(m, all->requires_triggers);
+    if (replays)
+        put_lost_steps(m, s, all->requires_triggers);
     if (checks)
         m->check_step = put_own_step(
             m, "UPDATE " MIGRATIONS_TABLE " SET applied_at = NULL WHERE name = ?1 AND " VIOLATIONS " > applied_at + 0",
             1);
     put_own_step(m, "UPDATE " MIGRATIONS_TABLE " SET applied_at = strftime('%Y-%m-%dT%H:%M:%fZ') WHERE name = ?1", 1);
     put_own_step(m, "COMMIT", 0);
+}
+
+void migration_put_pipeline(const struct migration *m, struct hf_slice triggers, struct hf_buf *out)
+{
+    struct hf_pipeline pipeline;
+    struct hf_buf args = {0};
+    struct hf_step step;
+
+    if (m->triggers_step == 0 || hf_pipeline_parse(hf_buf_slice(&m->pipeline), &pipeline) != NULL) {
+        hf_buf_put(out, m->pipeline.data, m->pipeline.len);
+        return;
+    }
+    put_text_arg(&args, triggers.len != 0 ? triggers : hf_slice_str("{}"));
+    hf_pipeline_begin(out, pipeline.flags, &pipeline.stream);
+    for (uint32_t i = 0; hf_step_next(&pipeline.steps, &step); i++) {
+        if (i == m->triggers_step + 1 || i == m->replay_step)
+            step.args = hf_buf_slice(&args);
+        hf_step_put(out, &step);
+    }
+    hf_buf_free(&args);
 }
 
 /* ---- files ----------------------------------------------------------------------------------------------- */
