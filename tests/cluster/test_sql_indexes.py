@@ -2,6 +2,7 @@
 """Indexes whose entries depend on the library: after an upgrade, with mixed members, in imports, and in
 `holdfast check`. NEWER_SQLITE is the path of a current libsqlite3.so.0."""
 import ctypes
+import itertools
 import json
 import os
 import sqlite3
@@ -18,7 +19,7 @@ from operations import lead
 from releases import level, old_server
 from replies import checked_pipeline, error_of, new_user, rows, write_all
 from shards import Sharded
-from tool_runs import sql
+from tool_runs import sql, succeed
 
 # The text of this number is 0.3 with the SQLite of Debian 12 or 13, and has 17 digits with a current one.
 ODD = "(0.1 + 0.2)"
@@ -34,7 +35,9 @@ SCHEMA = f"""
     WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 3000) INSERT INTO same SELECT i FROM n;
     INSERT INTO e VALUES ({ODD}, 1); INSERT INTO p VALUES ({ODD}, 1); INSERT INTO "1 ""v'" VALUES ({ODD});
 """
+MISTYPE = b"number     ", b"number TEXT"
 FIND = f"SELECT count(*) FROM e INDEXED BY e_text WHERE x || '' = {ODD} || ''"
+transfers = itertools.count(1)
 
 
 def metric(node, name):
@@ -253,18 +256,129 @@ def sum_of(pages):
     return struct.pack("<QQ", sum(h.low for h in hashes) % 2**64, sum(h.high for h in hashes) % 2**64)
 
 
+def edit_pages(node, *replacements):
+    """Changes the stored text of the schema, which leaves the rows and the entries of indexes as they are."""
+    pages = node.call("SQL.EXPORT", 1, "DATABASE", "default")[3]
+    for old, new in replacements:
+        assert old in pages and len(old) == len(new), old
+        pages = pages.replace(old, new)
+    transfer = next(transfers)
+    node.call("SQL.IMPORT", "PAGES", transfer, 1, pages, "REPLACE")
+    node.call("SQL.IMPORT", "FINISH", transfer, len(pages) // 4000, sum_of(pages), "REPLACE")
+
+
 def test_check_finds_surplus_entries_despite_a_valid_record():
     with Cluster(1) as c:
         node = c.leader()
         restart(node, True)
         sql(node, "CREATE TABLE [p'](x); CREATE INDEX i ON [p'](x) WHERE x > 0; INSERT INTO [p'] VALUES (1), (2)")
-        pages = node.call("SQL.EXPORT", 1, "DATABASE", "default")[3].replace(b"x > 0", b"x > 1")
-        node.call("SQL.IMPORT", "PAGES", 1, 1, pages, "REPLACE")
-        node.call("SQL.IMPORT", "FINISH", 1, 3, sum_of(pages), "REPLACE")
+        edit_pages(node, (b"x > 0", b"x > 1"))
         (_, table, detail), = check(node)
         assert table == "p'" and "wrong # of entries" in detail
         sql(node, "REINDEX")
         assert check(node) == []
+
+
+def mistyped(table, n):
+    """After MISTYPE, every library complains about a type in each row. Only the last row has `last`, and b <> a."""
+    return f"""CREATE TABLE [{table}](a, b, last, number     ); WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n
+               LIMIT {n}) INSERT INTO [{table}] SELECT i, i + (i = {n}), i = {n}, i FROM n;"""
+
+
+def test_a_complaint_about_a_type_is_not_damage():
+    with Cluster(1) as c:
+        node, path = c.leader(), os.path.join(c.dir, "export.db")
+        sql(node, "CREATE TABLE users(mail UNIQUE); INSERT INTO users VALUES ('ada');"
+                  "ALTER TABLE users ADD COLUMN active TEXT DEFAULT false;"
+                  "CREATE TABLE docs(body TEXT UNIQUE, a INT AS (body ->> 'n'), b INTEGER AS (a), c BLOB AS (a), "
+                  "d REAL AS (body), e TEXT AS (x'00')) STRICT; INSERT INTO docs VALUES (json_object('n', 1.5));"
+                  "CREATE INDEX computed ON docs(length(body));"
+                  "CREATE TABLE texts(a UNIQUE, b    , c     ); INSERT INTO texts VALUES (1, '2', 3)")
+        edit_pages(node, (b"b    , c     ", b"b INT, c TEXT"))
+        complaints = {row[0].split()[0] for row in rows(node, "PRAGMA integrity_check")}
+        assert complaints == {b"NUMERIC", b"TEXT", b"non-INT", b"non-INTEGER", b"non-BLOB", b"non-REAL", b"non-TEXT"}
+        assert check(node) == []
+        sql(node, mistyped("many", 20000) + "CREATE INDEX many_a ON many(a)")
+        edit_pages(node, MISTYPE)
+        node.call("CONFIG", "SET", "sql-result-bytes", 1 << 16)
+        assert len(rows(node, "PRAGMA integrity_check(1000)")) == 1000 and check(node) == []
+        succeed("export", "--sqlite", path, *at(node))
+        succeed("import", path, "--existing", "replace", *at(node))
+        assert rows(node, "SELECT count(*) FROM many") == [[20000]] and check(node) == []
+        assert metric(node, "index_verifications_total") == 1 and metric(node, "index_rebuilds_total") == 0
+
+
+def test_a_type_that_a_current_library_refuses_to_read_is_not_damage():
+    with Cluster(1) as c:
+        node = c.leader()
+        sql(node, "CREATE TABLE docs(body TEXT, n INT AS (body ->> 'n')) STRICT; CREATE INDEX i ON docs(length(body));"
+                  "INSERT INTO docs VALUES (json_object('n', 1.5))")
+        restart(node, True)
+        assert rows(node, "SELECT rowid FROM docs INDEXED BY i WHERE length(body) = 9") == [[1]]
+        code, out, err = tool("check", *at(node))
+        assert code == 0 and "table docs: not checked: SQLITE_CONSTRAINT cannot store" in err, (out, err)
+
+
+def finds_damage_behind_complaints(is_newer):
+    with Cluster(1) as c:
+        node = c.leader()
+        sql(node, "".join(mistyped(table, 150) for table in ("sound", "missing", "1", "nulls")))
+        sql(node, mistyped("few", 3) + """
+            CREATE INDEX i ON sound(a); CREATE INDEX [x index i] ON missing(a); CREATE INDEX one ON [1](a);
+            CREATE INDEX k ON nulls(a); CREATE INDEX partial ON few(a) WHERE a > 0;
+            ALTER TABLE nulls ADD COLUMN [TEXT value in] /*NULL*/ AS (iif(last, NULL, 0));
+            CREATE TABLE equal(a); CREATE INDEX [INT value in t.c] ON equal(a       );
+            INSERT INTO equal VALUES (1), (1)
+        """)
+        edit_pages(node, MISTYPE)
+        restart(node, is_newer)
+        assert check(node) == []
+        edit_pages(node, (b"[1](a)", b"[1](b)"))  # older versions take this name for a limit
+        assert check(node) == [("default", "1", "row 150 missing from index one")]
+        sql(node, "DROP TABLE [1]")
+        edit_pages(node, (b"missing(a)", b"missing(b)"), (b"a > 0", b"a > 1"),
+                   (b"/*NULL*/", b"NOT NULL"),
+                   (b"INDEX [INT value in t.c] ON equal(a       )", b"UNIQUE INDEX [INT value in t.c] ON equal(a)"))
+        found = {table: detail for _, table, detail in check(node)}
+        assert found == {"missing": "row 150 missing from index x index i",
+                         "nulls": "NULL value in nulls.TEXT value in",
+                         "few": "wrong # of entries in a partial index",
+                         "equal": "non-unique entry in index INT value in t.c"}, found
+
+        # Another table makes the check of the whole database fail.
+        sql(node, "CREATE TABLE other(a, b INT AS (json(a || ''))); INSERT INTO other VALUES (1)")
+        edit_pages(node, (b"a || ''", b"a ||'{'"))
+        _, out, err = tool("check", *at(node))
+        assert "table sound: not checked: too many complaints" in err and "table sound" not in out, (out, err)
+
+
+def test_harmless_complaints_hide_no_damage():
+    finds_damage_behind_complaints(False)
+
+
+def test_harmless_complaints_of_a_current_library_hide_no_damage():
+    finds_damage_behind_complaints(True)
+
+
+def test_an_import_is_not_misled_by_harmless_complaints():
+    def import_file(name, script, old="", new=""):
+        path = os.path.join(c.dir, name)
+        with closing(sqlite3.connect(path)) as db:
+            db.create_function("own", 1, abs, deterministic=True)
+            db.executescript(f"{mistyped('t', 150)} CREATE INDEX i ON t(a); {script};"
+                             "PRAGMA writable_schema = ON; UPDATE sqlite_master SET sql = "
+                             f"replace(replace(sql, 'number ', 'number TEXT'), '{old}', '{new}')")
+        code, _, err = tool("import", path, "--existing", "replace", *at(c.leader()))
+        return code, err
+
+    with Cluster(1) as c:
+        code, err = import_file("hidden.db", "", "t(a)", "t(b)")
+        assert code == 1 and "row 150 missing from index i" in err, err
+        code, err = import_file("imitated.db", "CREATE TABLE u([x index c] ANY); CREATE INDEX c ON u(1 + 1);"
+                                               "INSERT INTO u VALUES (NULL)", "ANY", "NOT NULL")
+        assert code == 1 and "NULL value in u.x index c" in err, err
+        code, err = import_file("program.db", "CREATE TABLE u(a); CREATE INDEX c ON u(own(a))")
+        assert code == 0 and "the table t was checked only in part" in err, err
 
 
 def test_restores_and_imported_tables_get_the_indexes_of_their_new_library():

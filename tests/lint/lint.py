@@ -167,7 +167,7 @@ PUBLIC = {
              "page_history realm_garbage "
              "realms redo rewrite runs sample scatter settings size subscribers usage users verify watch realm_changes",
     "records": "owner remote",
-    "dialect": "computed dialect missing",
+    "dialect": "complaints computed dialect missing",
     "engine": "btree patch schema",
     "inspect": "blocks dump_db extract pages_db scrub sqlite_file show",
 

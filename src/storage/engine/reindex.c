@@ -1,5 +1,6 @@
 /* reindex.c: lists, verifies and rebuilds computed indexes with ordinary statements. See indexes.h. */
 #include "base/mem.h"
+#include "dialect/complaints.h"
 #include "dialect/missing.h"
 #include "engine/column.h"
 #include "engine/connection.h"
@@ -8,7 +9,6 @@
 #include <stdarg.h>
 
 #define OUTDATED_ROWS_MAX 16384u
-#define CHECK_FAULTS_MAX  100u /* after these, integrity_check ends */
 
 /* ---- statements -------------------------------------------------------------------------------------- */
 
@@ -276,7 +276,7 @@ static int rebuild(struct hf_engine *e, struct computed_table *t)
             rc = SQLITE_OK;
         else
             has_rebuilt = true;
-        if (rc == SQLITE_CONSTRAINT) {
+        if (rc == SQLITE_CONSTRAINT && sqlite3_extended_errcode(e->db) != SQLITE_CONSTRAINT_DATATYPE) {
             t->has_duplicates = true;
             e->vfs.record.flags |= HF_COMPUTED_DUPLICATES;
             rc = rebuild_with_duplicates(e, index);
@@ -291,23 +291,27 @@ static int rebuild(struct hf_engine *e, struct computed_table *t)
 
 /* ---- verifying --------------------------------------------------------------------------------------- */
 
-/* Any fault but a duplicate leads to a rebuild, so an unknown message does no harm. The pragma may take a name that
- * begins like a number for its limit, and then checks the other tables too. */
+/* Any damage but a duplicate leads to a rebuild, and so does a check that has ended early. */
 static int compare(struct hf_engine *e, struct computed_table *t, bool *matches)
 {
-    unsigned n_duplicates = 0, limit = strspn(t->name, "+-0123456789") == 0 ? CHECK_FAULTS_MAX : 1;
+    unsigned n_complaints = 0;
+    bool has_duplicates = false;
     sqlite3_stmt *stmt;
     int rc = prepare(e, &stmt, "PRAGMA main.integrity_check(%Q)", t->name);
 
     *matches = true;
     while (*matches && next_row(stmt, &rc)) {
         const char *line = text_of(stmt, 0, &rc);
+        bool is_duplicate = sqlite3_strglob("non-unique *", line) == 0;
 
-        *matches = strcmp(line, "ok") == 0 || (sqlite3_strglob("non-unique *", line) == 0 && ++n_duplicates < limit);
+        has_duplicates |= is_duplicate;
+        n_complaints += strcmp(line, "ok") != 0;
+        *matches = (is_duplicate || !hf_complaint_is_damage(line)) && n_complaints < hf_complaints_max(t->name);
     }
     *matches &= rc == SQLITE_OK;
-    t->has_duplicates |= *matches && n_duplicates != 0;
-    return finish(e, stmt, rc != SQLITE_ERROR ? rc : SQLITE_OK); /* it may be that of a column without an index */
+    t->has_duplicates |= *matches && has_duplicates;
+    /* The expression or the type of a generated column may have failed, although no index uses the column. */
+    return finish(e, stmt, rc != SQLITE_ERROR && rc != SQLITE_CONSTRAINT ? rc : SQLITE_OK);
 }
 
 /* Each cell of an index is an entry, also in an interior page. The tree has passed integrity_check. */

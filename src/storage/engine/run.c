@@ -1,5 +1,6 @@
 /* run.c: runs the steps of a pipeline on an engine's connection, and writes their results. */
 #include "base/mem.h"
+#include "dialect/complaints.h"
 #include "engine/alter.h"
 #include "engine/commands.h"
 #include "engine/connection.h"
@@ -297,6 +298,14 @@ static void find_checked_table(struct statement *s)
     }
 }
 
+static const char *complaint_of(const struct statement *s)
+{
+    const char *text = (const char *)sqlite3_column_text(s->stmt, 0);
+
+    return text != NULL ? text : "";
+}
+
+/* Unless the first row reports damage, the trees are sound and their entries can be counted. */
 static int put_check_row(struct run *r, const struct statement *s)
 {
     const struct hf_sql_value fault = {.type = HF_SQL_TEXT,
@@ -304,7 +313,7 @@ static int put_check_row(struct run *r, const struct statement *s)
     bool matches = true;
     int rc = SQLITE_OK;
 
-    if (sqlite3_stricmp((const char *)sqlite3_column_text(s->stmt, 0), "ok") == 0)
+    if (s->n_rows == 0 && !hf_complaint_is_damage(complaint_of(s)))
         rc = reindex_compare_counts(r->e, (const char *)s->checked_table.data, &matches);
     if (!matches)
         hf_sql_value_put(r->out, &fault);
@@ -312,9 +321,17 @@ static int put_check_row(struct run *r, const struct statement *s)
 }
 
 /* The check would go on to read the rows of that tree, which may be endless. */
-static bool reports_malformed_tree(sqlite3_stmt *check)
+static bool reports_malformed_tree(const struct statement *s)
 {
-    return hf_has_prefix_str(text_or_empty((const char *)sqlite3_column_text(check, 0)), "*** in database");
+    return s->checked_table.len != 0 && hf_complaint_is_about_trees(complaint_of(s));
+}
+
+/* Each row of a table can cause one, so they could exceed the limit of the reply. */
+static bool is_needless_complaint(const struct statement *s)
+{
+    return s->checked_table.len != 0 && s->n_rows >= HF_COMPLAINTS_DEFAULT_MAX &&
+           strcmp((const char *)s->checked_table.data, HF_COMPLAINTS_ALL) == 0 &&
+           !hf_complaint_is_damage(complaint_of(s));
 }
 
 static int step_to_end(struct run *r, struct statement *s)
@@ -326,12 +343,12 @@ static int step_to_end(struct run *r, struct statement *s)
     if (has_columns && (rc == SQLITE_ROW || rc == SQLITE_DONE))
         put = put_columns(r, s->stmt);
     while (rc == SQLITE_ROW && put == SQLITE_OK) {
-        if (has_rows) {
+        if (has_rows && !is_needless_complaint(s)) {
             put = s->checked_table.len != 0 ? put_check_row(r, s) : put_row(r, s->stmt);
             s->n_rows++;
         }
         if (put == SQLITE_OK)
-            rc = s->checked_table.len != 0 && reports_malformed_tree(s->stmt) ? SQLITE_DONE : sqlite3_step(s->stmt);
+            rc = reports_malformed_tree(s) ? SQLITE_DONE : sqlite3_step(s->stmt);
     }
     if (put != SQLITE_OK && (s->flags & HF_RESULT_READONLY) == 0) {
         if (rc == SQLITE_DONE) { /* it has taken effect, so it must succeed, without its columns */

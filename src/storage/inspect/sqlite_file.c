@@ -3,6 +3,7 @@
 #include "inspect/sqlite_file.h"
 
 #include "base/mem.h"
+#include "dialect/complaints.h"
 #include "dialect/computed.h"
 #include "dialect/missing.h"
 #include "disk/file.h"
@@ -112,22 +113,17 @@ static int check(const struct conversion *c, const char *sql)
 static int add_name(void *names, int n, char **values, char **columns)
 {
     (void)n, (void)columns;
-    hf_buf_put_slice(names, hf_slice_str(values[0]));
+    hf_buf_put(names, values[0], strlen(values[0]) + 1);
     return 0;
 }
 
 /* Another library may have computed the indexes in `computed`. The copy has no record, so the leader verifies them. */
 static bool is_damage(const char *message, struct hf_slice computed)
 {
-    const char *index = strstr(message, " index ");
-    struct hf_reader names = hf_reader(computed);
-
-    if (computed.len != 0 && sqlite3_strglob("index * imprecise floating-point *", message) == 0)
-        return false;
-    while (index && hf_reader_left(&names) != 0)
-        if (hf_slice_eq(hf_read_slice(&names), hf_slice_str(index + strlen(" index "))))
+    for (size_t at = 0; at < computed.len; at += strlen((const char *)computed.ptr + at) + 1)
+        if (hf_complaint_is_about_index(message, (const char *)computed.ptr + at))
             return false;
-    return strcmp(message, "ok") != 0;
+    return hf_complaint_is_damage(message);
 }
 
 /* Checks the whole database if `table` is NULL. The table-valued form of the pragma cannot raise the limit of 100
@@ -135,13 +131,15 @@ static bool is_damage(const char *message, struct hf_slice computed)
 static int find_damage(const struct conversion *c, const char *table, struct hf_slice computed)
 {
     char *sql = table ? sqlite3_mprintf("PRAGMA integrity_check(%Q)", table)
-                      : sqlite3_mprintf("PRAGMA integrity_check(2000000000)");
+                      : sqlite3_mprintf("PRAGMA integrity_check(" HF_COMPLAINTS_ALL ")");
     sqlite3_stmt *st = NULL;
+    uint64_t n_complaints = 0;
     int err = 0, rc = sql ? sqlite3_prepare_v2(c->r.db, sql, -1, &st, NULL) : SQLITE_NOMEM;
 
     while (st && err == 0 && (rc = sqlite3_step(st)) == SQLITE_ROW) {
         const char *message = (const char *)sqlite3_column_text(st, 0);
 
+        n_complaints += strcmp(message, "ok") != 0;
         if (is_damage(message, computed)) {
             char *reason = hf_asprintf("it is damaged: %s", message);
 
@@ -151,6 +149,8 @@ static int find_damage(const struct conversion *c, const char *table, struct hf_
     }
     if (err == 0 && rc != SQLITE_DONE)
         err = fail(c, rc, "cannot read");
+    if (err == 0 && table != NULL && n_complaints >= hf_complaints_max(table))
+        c->progress->note_unfinished(c->progress->data, table);
     sqlite3_finalize(st);
     sqlite3_free(sql);
     return err;

@@ -10,6 +10,8 @@ struct hf_sqlite_file_progress {
     bool (*report)(void *data, bool is_checking, uint64_t done, uint64_t total);
     /* Receives each table that needs a function, collation or module of its program, with SQLite's message. */
     void (*note_missing)(void *data, const char *table, const char *message);
+    /* In such a database, receives each table whose check has ended at the limit of complaints, none of them damage. */
+    void (*note_unfinished)(void *data, const char *table);
     void *data;
 };
 /* Copies one consistent state of the database, which other programs may be using, to the empty file `to`, and runs

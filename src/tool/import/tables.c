@@ -86,6 +86,16 @@ static void print_missing(void *data, const char *table, const char *message)
                   make_printable(text));
 }
 
+static void print_unfinished(void *data, const char *table)
+{
+    char text[128];
+
+    (void)data;
+    snprintf(text, sizeof text, "%s", table);
+    hf_tool_error("the table %s was checked only in part, because SQLite has reached its limit of complaints",
+                  make_printable(text));
+}
+
 /* Adds the voter, if the line of INFO describes one. */
 static void add_voter(struct hf_dialect_members *voters, const char *line)
 {
@@ -137,9 +147,10 @@ static bool convert(struct transfer *t, const char *path, const char *name, cons
         return false;
     }
     hf_tool_progress_begin(&progress, "copying", 0, true, t->im->plan->is_quiet);
-    err = hf_sqlite_file_convert(path, name, copy,
-                                 &(struct hf_sqlite_file_progress){show_conversion, print_missing, &progress}, voters,
-                                 why, sizeof why);
+    err = hf_sqlite_file_convert(
+        path, name, copy,
+        &(struct hf_sqlite_file_progress){show_conversion, print_missing, print_unfinished, &progress}, voters, why,
+        sizeof why);
     hf_tool_progress_end(&progress);
     hf_tool_remove_database(copy);
     hf_free(copy);

@@ -3,6 +3,7 @@
 #include "tool/check_indexes.h"
 
 #include "base/json.h"
+#include "dialect/complaints.h"
 #include "dialect/missing.h"
 #include "tool/sql_database.h"
 #include "tool/targets.h"
@@ -19,6 +20,7 @@ struct index_check {
     struct hf_tool_progress clock;
     size_t n_databases, n_tables; /* that are done */
     const char *indexes;          /* the names of those of the current table */
+    bool only_warns;              /* the check of all tables can fail because of one without an index */
     bool lacks_permission;
 };
 
@@ -49,10 +51,17 @@ static bool needs_program(const char *error)
     return message != NULL && hf_dialect_is_missing(message + 1);
 }
 
+/* Newer versions of SQLite end the check at a generated value of another type in a STRICT table. */
+static bool is_about_a_type(const char *error)
+{
+    return hf_has_prefix_str(hf_slice_str(error), "SQLITE_CONSTRAINT cannot store ");
+}
+
 static void report(struct index_check *c, const char *database, const char *table, const char *result,
                    const char *detail)
 {
-    struct hf_buf warning = {0}, *out = is_limit(detail) || needs_program(detail) ? &warning : c->faults;
+    bool is_warning = c->only_warns || is_limit(detail) || needs_program(detail) || is_about_a_type(detail);
+    struct hf_buf warning = {0}, *out = is_warning ? &warning : c->faults;
 
     if (strncmp(detail, "NOPERM", 6) == 0 || strncmp(detail, "SQLITE_AUTH", 11) == 0) {
         c->lacks_permission = true;
@@ -121,12 +130,54 @@ static const char *text_at(const redisReply *rows, size_t row, size_t column)
     return text != NULL ? text : "";
 }
 
+static bool concerns(const char *complaint, const char *table, const redisReply *indexes)
+{
+    for (size_t i = 0; i < indexes->elements; i++)
+        if (hf_complaint_is_about_index(complaint, text_at(indexes, i, 1)) &&
+            strcmp(text_at(indexes, i, 0), table) == 0)
+            return true;
+    return hf_complaint_is_about_rows(complaint, table);
+}
+
+/* Harmless complaints have ended the checks of these tables, whose names are each followed by a zero byte. Only the
+ * check of the whole database accepts a higher limit. */
+static void finish_tables(struct index_check *c, const char *database, struct hf_slice tables)
+{
+    static const char list[] = "SELECT tbl_name, name FROM sqlite_master WHERE type = 'index'";
+    struct hf_tool_request listing = {0}, r = {0};
+    const char *table = (const char *)tables.ptr, *end = table + tables.len;
+    const redisReply *indexes = query(c, &listing, database, "", W(list)), *rows = NULL;
+
+    c->only_warns = true;
+    if (indexes != NULL)
+        rows = query(c, &r, database, "", W("PRAGMA integrity_check(" HF_COMPLAINTS_ALL ")"));
+    if (hf_tool_count(rows) != 0 && hf_complaint_is_about_trees(text_at(rows, 0, 0))) {
+        report(c, database, "", "failed", text_at(rows, 0, 0));
+        rows = NULL;
+    }
+    c->only_warns = rows == NULL;
+    for (; table < end; table += strlen(table) + 1) {
+        size_t row = 0;
+
+        while (row < hf_tool_count(rows) && !concerns(text_at(rows, row, 0), table, indexes))
+            row++;
+        if (rows == NULL)
+            report(c, database, table, "failed", "too many complaints about types or CHECK constraints");
+        else if (row < rows->elements)
+            report(c, database, table, "damaged", text_at(rows, row, 0));
+    }
+    c->only_warns = false;
+    hf_tool_request_free(&r);
+    hf_tool_request_free(&listing);
+}
+
 static void check_database(void *data, const struct hf_tool_sql_database *database)
 {
     static const char list[] =
         "SELECT tbl_name, 'PRAGMA integrity_check(' || quote(tbl_name) || ')', "
         "group_concat(name, ', ') FROM sqlite_master WHERE type = 'index' GROUP BY 1 ORDER BY min(rowid)";
     struct hf_tool_request listing = {0}, r = {0};
+    struct hf_buf unfinished = {0};
     struct index_check *c = data;
     const redisReply *tables = database->bytes != 0 ? query(c, &listing, database->name, "", W(list)) : NULL;
 
@@ -138,13 +189,17 @@ static void check_database(void *data, const struct hf_tool_sql_database *databa
         c->indexes = text_at(tables, i, 2);
         rows = query(c, &r, database->name, table, W(text_at(tables, i, 1)));
         c->indexes = NULL;
-        /* Another library may have accepted the row, and no index is affected. */
-        while (rows != NULL && row < rows->elements && strncmp(text_at(rows, row, 0), "CHECK ", 6) == 0)
+        while (row < hf_tool_count(rows) && !hf_complaint_is_damage(text_at(rows, row, 0)))
             row++;
-        if (rows != NULL && row < rows->elements && strcmp(text_at(rows, row, 0), "ok") != 0)
+        if (row < hf_tool_count(rows))
             report(c, database->name, table, "damaged", text_at(rows, row, 0));
+        else if (row >= hf_complaints_max(table) && strcmp(text_at(rows, 0, 0), "ok") != 0)
+            hf_buf_put(&unfinished, table, strlen(table) + 1);
         c->n_tables++;
     }
+    if (unfinished.len != 0)
+        finish_tables(c, database->name, hf_buf_slice(&unfinished));
+    hf_buf_free(&unfinished);
     c->n_databases++;
     hf_tool_request_free(&r);
     hf_tool_request_free(&listing);
