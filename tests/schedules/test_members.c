@@ -429,6 +429,47 @@ START_TEST(test_r32_a_node_that_joins_votes_when_it_has_the_log)
 }
 END_TEST
 
+static uint64_t received_bytes(const struct node *n)
+{
+    return hf_counter_get(hf_stats_counter(n->stats, "snapshot_received_bytes_total", NULL, ""));
+}
+
+/* A voter returns and needs a copy, while two joining nodes receive theirs. With _i = 0 the third voter is down, so
+ * that writes wait for that copy. With _i = 1 they do not, and the rate is shared. */
+START_TEST(test_r810_a_voter_that_the_majority_needs_gets_its_copy_first)
+{
+    struct sim *s = story_new(8101);
+    struct node *l, *behind, *joiners = &s->nodes[3];
+    uint64_t before, to_joiners;
+
+    s->journal_max = 32u << 10;
+    s->snapshot_rate = 32u << 10;
+    s->chunk_bytes = 8u << 10;
+    story_begin(s, 3, 5);
+    l = story_leader_now(s);
+    behind = story_other(s, l, NULL);
+    story_connect(s, 0, l);
+    story_crash(s, behind);
+    story_fill(s, "key", 300, 20);
+    for (unsigned i = 0; i < 2; i++) {
+        start_joiner(s, &joiners[i]);
+        story_until(s, 10, received_bytes(&joiners[i]) != 0);
+    }
+    story_start(s, behind);
+    story_until(s, 10, received_bytes(behind) != 0);
+    if (_i == 0)
+        story_crash(s, story_other(s, l, behind));
+    before = received_bytes(&joiners[0]) + received_bytes(&joiners[1]);
+    story_until(s, 10, received_bytes(behind) >= 3 * s->snapshot_rate);
+    to_joiners = received_bytes(&joiners[0]) + received_bytes(&joiners[1]) - before;
+    if (_i == 0)
+        ck_assert_uint_lt(to_joiners, s->snapshot_rate);
+    else
+        ck_assert_uint_gt(to_joiners, 3 * s->snapshot_rate);
+    story_end(s);
+}
+END_TEST
+
 /* One of three is away, and an operator removes another: the two that are left would need the one who is away. */
 START_TEST(test_r32_a_change_leaves_a_majority_that_is_there)
 {
@@ -568,6 +609,7 @@ TCase *member_cases(void)
     tcase_add_test(tc, test_r19_a_removed_member_is_gone_and_its_id_with_it);
     tcase_add_test(tc, test_r20_nodes_of_another_incarnation_are_refused);
     tcase_add_test(tc, test_r32_a_node_that_joins_votes_when_it_has_the_log);
+    tcase_add_loop_test(tc, test_r810_a_voter_that_the_majority_needs_gets_its_copy_first, 0, 2);
     tcase_add_test(tc, test_r32_a_change_leaves_a_majority_that_is_there);
     tcase_add_loop_test(tc, test_r32_a_change_leaves_a_majority_that_needs_no_copy, 0, 2);
     tcase_add_test(tc, test_r32_a_sole_voter_comes_back_in_a_new_term);

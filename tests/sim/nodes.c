@@ -177,6 +177,7 @@ void hf_sim_start(struct sim *s, struct node *n)
         hf_sim_node_set_fs(n->fake, n->disk);
     n->disk = NULL;
     n->stats = hf_stats_new();
+    n->received_before_heal = 0;
     snprintf(vfs, sizeof vfs, "sim-%u", n->number);
     n->vfs = hf_sim_vfs_new(vfs, hf_sim_node_env(n->fake)->fs);
     snprintf(dir, sizeof dir, "/n%u", n->number + 1);

@@ -17,6 +17,7 @@
 #define FIRST_SPLIT_MS   6000u  /* until then, the faults wait for a split to begin */
 #define TIER_GRACE_MS    20000u /* longer than an upload can be delayed */
 #define SEEDS_PER_BROKER 37u    /* one of so many has the workloads that otherwise need shards. It is a prime */
+#define ALONE_MS         5000u  /* clients wait this long for a copy that has the whole transfer-rate */
 #define WATCH_MS         50u
 #define QUIET_MS         36000u /* a copy that was received and is not asked for any more is kept for half a minute */
 
@@ -270,6 +271,11 @@ void hf_sim_run_with_faults(struct sim *s, uint64_t ms)
     run_turns(s, hf_sim_now_ms(s) + ms, true);
 }
 
+static uint64_t received_bytes(const struct node *n)
+{
+    return hf_counter_get(hf_stats_counter(n->stats, "snapshot_received_bytes_total", NULL, ""));
+}
+
 void hf_sim_heal(struct sim *s)
 {
     struct hf_sim_rules *r = hf_sim_world_rules(s->world);
@@ -279,9 +285,12 @@ void hf_sim_heal(struct sim *s)
     r->reset_per_million = 0;
     r->slow_job_per_mille = 0;
     r->latency_max_us = 500;
-    for (unsigned i = 0; i < s->n_all; i++)
-        if (s->nodes[i].fake)
-            hf_sim_node_hang(s->nodes[i].fake, "", 0);
+    for (struct node *n = s->nodes; n < s->nodes + s->n_all; n++) {
+        if (!n->fake)
+            continue;
+        hf_sim_node_hang(n->fake, "", 0);
+        n->received_before_heal = received_bytes(n);
+    }
     if (!s->is_broken)
         hf_sim_fault_turn(s);
     s->heal_ms = hf_sim_now_ms(s);
@@ -309,7 +318,18 @@ static bool has_waiting_client(const struct sim *s)
     return false;
 }
 
-/* Several members that share a low transfer-rate can need longer than SERVE_MS or CONVERGE_MS for their copies. */
+/* Whether a voter has received, since the faults ended, what the whole transfer-rate yields in ALONE_MS. One that
+ * shares the rate with learners gets there too late for the clients (R810). */
+static bool is_rate_too_low_for_a_voter(const struct sim *s)
+{
+    for (const struct node *n = s->nodes; n < s->nodes + s->n_all; n++)
+        for (unsigned i = 0; n->node && i < n->view.n; i++)
+            if (n->view.members[i].id == n->id && n->view.members[i].is_voter &&
+                received_bytes(n) - n->received_before_heal >= s->snapshot_rate * ALONE_MS / 1000)
+                return true;
+    return false;
+}
+
 static void lift_transfer_rate(struct sim *s)
 {
     s->snapshot_rate = 0;
@@ -359,7 +379,9 @@ void hf_sim_settle(struct sim *s)
     while (!hf_sim_is_over(s) && hf_sim_now_ms(s) < deadline && !is_settled) {
         bool is_idle;
 
-        if (s->snapshot_rate != 0 && (hf_sim_now_ms(s) >= deadline - CONVERGE_MS / 2 || has_waiting_client(s)))
+        /* Several learners that share a low rate can need longer than CONVERGE_MS, but no client waits for them. */
+        if (s->snapshot_rate != 0 && (hf_sim_now_ms(s) >= deadline - CONVERGE_MS / 2 ||
+                                      (has_waiting_client(s) && is_rate_too_low_for_a_voter(s))))
             lift_transfer_rate(s);
         run_turns(s, hf_sim_now_ms(s) + 100, true);
         hf_sim_watch(s);
@@ -524,7 +546,7 @@ static void serve_again(struct sim *s)
     hf_sim_heal(s);
     run_turns(s, hf_sim_now_ms(s) + HEAL_MS, true);
     while (!hf_sim_is_over(s) && (s->reads == reads || s->acked == acked) && hf_sim_now_ms(s) < s->heal_ms + SERVE_MS) {
-        if (s->snapshot_rate != 0 && hf_sim_now_ms(s) >= s->heal_ms + SERVE_MS / 2) /* a voter may need a copy */
+        if (s->snapshot_rate != 0 && hf_sim_now_ms(s) >= s->heal_ms + SERVE_MS / 2 && is_rate_too_low_for_a_voter(s))
             lift_transfer_rate(s);
         run_turns(s, hf_sim_now_ms(s) + 100, true);
     }

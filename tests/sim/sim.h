@@ -280,6 +280,7 @@ struct node {
     bool wants_restart;     /* to repair itself */
     /* A node that is paused again in the turn in which it resumes has run no event, so its pause continues. */
     uint64_t paused_since_ms, resumed_ms;
+    uint64_t received_before_heal; /* bytes of copies, by this process */
     struct hf_lane *probe_lane;
     bool is_probing, is_transferring;
     /* membership */

@@ -426,6 +426,10 @@ bool hf_consensus_may_be_newer(const struct hf_consensus *c, uint64_t id);
 bool hf_consensus_is_tombstone(const struct raft_server *s);
 const char *hf_consensus_member_name(const struct raft_server *s, char buf[HF_MEMBER_NAME_BYTES + 1]);
 
+/* ---- suspend.c ---- */
+
+bool hf_consensus_is_member_suspended(struct hf_consensus *c, uint64_t member);
+
 /* ---- first.c, handover.c, prefer.c ---- */
 
 /* Call after hf_consensus_run, and only in the process that has completed the fork (R10). */

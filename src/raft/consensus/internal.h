@@ -58,9 +58,6 @@ void hf_consensus_install_progress(struct hf_consensus *c);
 void hf_consensus_finish_install_at_start(struct hf_consensus *c);
 void hf_consensus_install_free(struct hf_consensus *c);
 
-/* suspend.c */
-bool hf_consensus_is_member_suspended(struct hf_consensus *c, uint64_t member);
-
 /* silence.c */
 void hf_consensus_silence_init(struct hf_consensus *c);
 /* Computes the deadline again, as is necessary after a change of the election timeout. */

@@ -229,6 +229,27 @@ static unsigned count_ready(const struct hf_consensus *c, const struct raft_conf
     return n;
 }
 
+/* A suspended voter does not count: it stops acknowledging entries once its journal is full (R72). */
+bool hf_members_is_needed(struct hf_consensus *c, uint64_t id)
+{
+    const struct raft_configuration *configuration = &c->raft.configuration;
+    unsigned voters = 0, fit = 0;
+    bool is_unfit_voter = false;
+
+    for (unsigned i = 0; i < configuration->n; i++) {
+        const struct raft_server *s = &configuration->servers[i];
+
+        if (s->role != RAFT_VOTER)
+            continue;
+        voters++;
+        if (needs_copy(c, s->id) || hf_consensus_is_member_suspended(c, s->id))
+            is_unfit_voter |= s->id == id;
+        else
+            fit += is_reachable(c, s->id);
+    }
+    return is_unfit_voter && fit <= voters / 2;
+}
+
 /* Whether the voters of the next configuration could elect a leader and commit now. A change that takes no vote from a
  * ready voter may wait for a copy, as all entries then do. */
 static bool keeps_quorum(const struct hf_consensus *c, const struct raft_configuration *next, char *why,

@@ -41,6 +41,8 @@ struct hf_member_request {
 void hf_members_operate(struct hf_consensus *c, struct hf_member_request *req);
 /* Whether this node is the leader and may begin a change now. */
 bool hf_members_may_change(const struct hf_consensus *c);
+/* Whether this member is a voter that lacks a usable state, and the voters that have one are not a majority. */
+bool hf_members_is_needed(struct hf_consensus *c, uint64_t id);
 
 /* The leader asks the guard before each change of the configuration, including its own (R213). It may be NULL. */
 enum hf_members_verdict {

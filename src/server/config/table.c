@@ -254,7 +254,8 @@ const struct hf_setting hf_settings_table[] = {
     {"journal-pin", BYTES, AT(journal_pin_bytes), "1gb", MB, 1024 * GB, FIXED, NULL, NULL, NULL,
      "how far the journal may exceed journal-max-bytes while a member receives a copy of the data"},
     {"transfer-rate", BYTES, AT(transfer_rate), "0", 0, 1024 * GB, CLUSTER, NULL, NULL, NULL,
-     "maximum rate at which copies of the data are sent to other members, in bytes per second; 0 = unlimited"},
+     "maximum rate at which copies of the data are sent to other members, in bytes per second; 0 = unlimited. "
+     "A voter that the majority needs is served first; writes wait for its copy, so a low rate can delay them"},
     {"state-memory", BYTES, AT(state_memory), "0", 0, 1024 * GB, FIXED, NULL, NULL, "State",
      "memory for cached keys and for changes that are not yet in the database; 0 = an eighth of the memory of the "
      "machine or container, between 64mb and 1280mb. See docs/operate/operations.md"},

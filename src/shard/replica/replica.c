@@ -438,6 +438,11 @@ static void on_bad_segment(void *data, uint64_t segment)
     hf_snapshots_mend(((struct hf_replica *)data)->snapshots, segment);
 }
 
+static bool is_needed(void *data, uint64_t member)
+{
+    return hf_members_is_needed(((struct hf_replica *)data)->consensus, member);
+}
+
 static struct hf_link *state_link(void *data, uint64_t member)
 {
     return hf_consensus_state_link(((struct hf_replica *)data)->consensus, member);
@@ -680,6 +685,7 @@ static int open_snapshots(struct hf_replica *node, char *why, size_t why_size)
                                          .on_pin = on_pin,
                                          .on_delivered = on_delivered,
                                          .on_send_failed = on_send_failed,
+                                         .is_needed = is_needed,
                                          .may_receive = may_receive,
                                          .next_lender = next_lender,
                                          .on_failed = on_failed};

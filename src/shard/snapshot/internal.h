@@ -163,6 +163,7 @@ struct transfer {
     uint64_t offer, window, sent, acked;
     uint64_t verify_done, verify_total;
     uint64_t progress_ms; /* time of the last progress; a new link alone does not count */
+    uint64_t served_ms;   /* for hf_source_may_send */
     struct hf_speed speed;
     struct hf_held_info delivered; /* the copy that the target last confirmed; index 0 = none */
     bool owes_delivered;
@@ -311,7 +312,8 @@ struct hf_snapshots {
     uint64_t last_offer, pin;
     int64_t tokens; /* bytes that may be sent now; negative = overdrawn */
     uint64_t tokens_ns;
-    bool is_lenders_turn; /* to take tokens */
+    uint64_t reserved_for, reserved_until_ms; /* the member that has the tokens to itself */
+    bool is_lenders_turn;                     /* to take tokens */
     struct lender *lenders;
     /* target */
     struct incoming in;
@@ -411,8 +413,9 @@ void hf_survey_close(struct hf_snapshots *s);
 
 /* ---- source.c ------------------------------------------------------------------------------------ */
 
-/* Whether the rate limit allows sending now. If not, the work task runs again when it does. */
-bool hf_source_has_tokens(struct hf_snapshots *s);
+/* Whether the rate limit allows sending to this member now. If not, the work task runs again when it may. *served_ms is
+ * the time at which this sender was last allowed to; it is initially 0, and the call updates it. */
+bool hf_source_may_send(struct hf_snapshots *s, uint64_t member, uint64_t *served_ms);
 /* Whether some transfer waits for a copy. */
 bool hf_source_wants_copy(const struct hf_snapshots *s);
 /* Gives each waiting transfer a suitable ready copy, if there is one. */

@@ -25,6 +25,7 @@ struct lender {
     struct hf_buf wishes; /* struct wish; those before `first` are answered */
     size_t first;
     bool is_working;
+    uint64_t served_ms; /* for hf_source_may_send */
     /* a list */
     struct hf_job job;
     char *live;
@@ -159,7 +160,7 @@ static bool send_piece(struct lender *l)
     if (left != 0)
         w.bytes = hf_slice(l->read.bytes.data + l->start + l->sent,
                            left < s->config.chunk_bytes ? left : (size_t)s->config.chunk_bytes);
-    if (!hf_source_has_tokens(s))
+    if (!hf_source_may_send(s, hf_link_node_id(l->link), &l->served_ms))
         return false;
     if (hf_link_queued(l->link) > HF_COPY_QUEUE_BYTES_MAX || hf_snapshots_say(l->link, &w) != 0) {
         hf_snapshots_poke_in(s, DRAIN_MS);

@@ -340,6 +340,7 @@ void hf_snapshots_set_rate(struct hf_snapshots *s, uint64_t rate_bytes)
 {
     s->config.rate_bytes = rate_bytes;
     s->tokens = 0;
+    s->reserved_until_ms = 0;
     s->tokens_ns = s->env->boot_ns(s->env);
     hf_snapshots_poke(s);
 }

@@ -72,6 +72,9 @@ struct hf_snapshots_events {
     void (*on_delivered)(void *data, uint64_t member, const struct hf_snapshot_info *info);
     /* On the source: the transfer failed. hf_snapshots_send starts a new one. */
     void (*on_send_failed)(void *data, uint64_t member, const char *why);
+    /* On the source: whether writes wait for this member's copy, which then takes precedence under a rate limit. May be
+     * NULL. */
+    bool (*is_needed)(void *data, uint64_t member);
     /* On the target: whether this copy may be received now. Return false with a reason if, for example, the sender is
      * not a member, the copy is older than our state or has a higher level, an install is running, or disk space is
      * short. info->bytes is the amount still to come: less than the file when a transfer resumes, and 0 if it is

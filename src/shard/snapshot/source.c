@@ -22,6 +22,7 @@
 
 #define NS_PER_SECOND UINT64_C(1000000000)
 #define SLICE_MIN     4096u
+#define RESERVED_MS   250u /* enough to read a slice, or for a member to request its next blocks */
 
 static struct transfer *find_transfer(const struct hf_snapshots *s, uint64_t member)
 {
@@ -321,14 +322,12 @@ static uint64_t slice_bytes(const struct hf_snapshots *s)
 }
 
 /* The bucket holds one slice at most and may be overdrawn by one: in any time no more than rate * time plus two slices
- * are sent. */
-bool hf_source_has_tokens(struct hf_snapshots *s)
+ * are sent. Returns the time until it has tokens; 0 = it has some now. */
+static uint64_t refill_tokens(struct hf_snapshots *s)
 {
     uint64_t rate = s->config.rate_bytes, now_ns = s->env->boot_ns(s->env), slice = slice_bytes(s);
-    uint64_t elapsed_ns = now_ns - s->tokens_ns, add, wait_ms;
+    uint64_t elapsed_ns = now_ns - s->tokens_ns, add;
 
-    if (rate == 0)
-        return true;
     if (elapsed_ns > 10 * NS_PER_SECOND)
         elapsed_ns = 10 * NS_PER_SECOND; /* more would not fit the bucket, nor the product below */
     add = (uint64_t)((double)rate * (double)elapsed_ns / (double)NS_PER_SECOND);
@@ -338,11 +337,30 @@ bool hf_source_has_tokens(struct hf_snapshots *s)
         if (s->tokens > (int64_t)slice)
             s->tokens = (int64_t)slice;
     }
-    if (s->tokens > 0)
+    return s->tokens > 0 ? 0 : (uint64_t)(1 - s->tokens) * 1000 / rate + 1;
+}
+
+/* Writes wait for a voter that the majority needs, so the rate is reserved for one such voter as long as it keeps
+ * asking (R810). The others receive only enough to keep their transfers from timing out. */
+bool hf_source_may_send(struct hf_snapshots *s, uint64_t member, uint64_t *served_ms)
+{
+    uint64_t now_ms = hf_snapshots_now(s), wait_ms;
+
+    if (s->config.rate_bytes == 0)
         return true;
-    wait_ms = (uint64_t)(1 - s->tokens) * 1000 / rate + 1;
-    hf_snapshots_poke_in(s, wait_ms);
-    return false;
+    wait_ms = refill_tokens(s);
+    if (now_ms < s->reserved_until_ms && member != s->reserved_for) {
+        if (now_ms - *served_ms < s->config.idle_ms_max / 4)
+            wait_ms = s->reserved_until_ms - now_ms;
+    } else if (s->events.is_needed != NULL && s->events.is_needed(s->events.data, member)) {
+        s->reserved_for = member;
+        s->reserved_until_ms = now_ms + wait_ms + RESERVED_MS;
+    }
+    if (wait_ms != 0)
+        hf_snapshots_poke_in(s, wait_ms);
+    else
+        *served_ms = now_ms;
+    return wait_ms == 0;
 }
 
 static void read_run(struct hf_job *job)
@@ -472,7 +490,7 @@ static void pump(struct transfer *t)
     }
     /* Not for every small acknowledgement a small read. */
     if (room < hf_min_u64(left, t->window / 4 + 1) || hf_link_queued(t->link) > HF_COPY_QUEUE_BYTES_MAX ||
-        !hf_source_has_tokens(s))
+        !hf_source_may_send(s, t->member, &t->served_ms))
         return;
     s->is_lenders_turn = true;
     start_read(t, hf_min_u64(slice_bytes(s), hf_min_u64(left, room)), false);

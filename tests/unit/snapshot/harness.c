@@ -146,6 +146,16 @@ struct node *boot(unsigned number)
     return n;
 }
 
+static bool is_needed(void *data, uint64_t member)
+{
+    const struct node *n = data;
+
+    for (unsigned i = 0; i < NODES; i++)
+        if (id_of(i) == member)
+            return (n->needed >> i & 1) != 0;
+    return false;
+}
+
 void open_node(struct node *n)
 {
     struct hf_peers_config peers = {.listen_address = address_of(n->number), .message_bytes_max = 80 * MB};
@@ -155,6 +165,7 @@ void open_node(struct node *n)
                                          .on_pin = on_pin,
                                          .on_delivered = on_delivered,
                                          .on_send_failed = on_send_failed,
+                                         .is_needed = is_needed,
                                          .may_receive = may_receive};
     char why[256] = "";
 

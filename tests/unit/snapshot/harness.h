@@ -37,6 +37,7 @@ struct node {
     char why[256];
     uint64_t asked_bytes;
     /* behaviour */
+    unsigned needed;     /* bits of the nodes that the majority needs */
     const char *refuses; /* may_receive refuses with this reason */
     /* Sees each message before snapshot does, and returns false to drop it. */
     bool (*filter)(struct node *n, struct hf_link *link, uint8_t type, struct hf_slice payload);

@@ -173,6 +173,32 @@ START_TEST(test_rate_is_shared_by_all_targets_evenly)
 }
 END_TEST
 
+/* With _i = 1 the majority needs either target, and one copy is there sooner than two halves. */
+START_TEST(test_r810_a_needed_target_has_the_rate_and_the_other_does_not_time_out)
+{
+    struct node *a = boot(0), *b = start(1), *c = start(2);
+    uint64_t to_b, to_c;
+
+    a->config.rate_bytes = 100 * KB;
+    a->needed = _i == 0 ? 1u << 1 : 1u << 1 | 1u << 2;
+    set_live(a, 100, 8 * MB);
+    open_node(a);
+    send_to(a, b, 1);
+    run(SECONDS);
+    send_to(a, c, 1);
+    assert_rate(a, 100 * KB, 70);
+    to_b = progress_of(b).done_bytes;
+    to_c = progress_of(c).done_bytes;
+    ck_assert_uint_gt(to_b, 20 * to_c);
+    ck_assert_int_eq(a->failed, 0);
+    /* A target that stands still does not keep the rate. */
+    hf_sim_node_pause(b->fake);
+    run(2 * SECONDS);
+    assert_rate(a, 100 * KB, 10);
+    hf_sim_node_resume(b->fake);
+}
+END_TEST
+
 START_TEST(test_target_that_stands_still_holds_back_one_window)
 {
     struct node *a = start(0), *b = start(1);
@@ -439,6 +465,7 @@ Suite *transfer_suite(void)
     tcase_add_test(t, test_progress_is_told_on_both_sides);
     tcase_add_test(t, test_rate_is_kept_and_changes_while_it_runs);
     tcase_add_test(t, test_rate_is_shared_by_all_targets_evenly);
+    tcase_add_loop_test(t, test_r810_a_needed_target_has_the_rate_and_the_other_does_not_time_out, 0, 2);
     tcase_add_test(t, test_target_that_stands_still_holds_back_one_window);
     tcase_add_test(t, test_target_syncs_in_small_steps);
     tcase_add_test(t, test_smaller_window_of_the_two_counts);
