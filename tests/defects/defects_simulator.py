@@ -1,6 +1,7 @@
 """Defects that a too generous allowance of the simulator would hide: slow copies, failed SQL and a lagging clock."""
 from defects import defect
 
+RUN = "src/storage/engine/run.c"
 SOURCE = "src/shard/snapshot/source.c"
 VOTER_FIRST = "schedules test_r810_a_voter_that_the_majority_needs_gets_its_copy_first"
 RESERVED = "unit_snapshot test_r810_a_needed_target_has_the_rate_and_the_other_does_not_time_out"
@@ -14,3 +15,17 @@ defect("waiting-transfer-times-out", "R810", "a transfer receives nothing while 
        (SOURCE, "        if (now_ms - *served_ms < s->config.idle_ms_max / 4)",
         "        if ($waiting-transfer-times-out || now_ms - *served_ms < s->config.idle_ms_max / 4)"),
        case=RESERVED)
+
+defect("sql-reports-an-intact-disk", "", "every 50th SQL statement fails with the error of a disk that is intact",
+       (RUN, "    s->removes = statement_removes(sql);\n",
+        "    static _Atomic unsigned n_statements;\n\n    s->removes = statement_removes(sql);\n"),
+       (RUN, "    else if (runs && r->is_aborted)\n",
+        "    else if ($sql-reports-an-intact-disk && ++n_statements % 50 == 0)\n"
+        "        fail(r, SQLITE_IOERR, \"cannot read the state database\");\n"
+        "    else if ($sql-fails-without-a-cause && ++n_statements % 50 == 0)\n"
+        "        fail(r, SQLITE_CONSTRAINT, \"constraint failed\");\n"
+        "    else if (runs && r->is_aborted)\n"),
+       case="schedules test_sql_no_statement_fails_on_intact_disks")
+
+defect("sql-fails-without-a-cause", "", "every 50th SQL statement fails with an error that no disk causes",
+       case="schedules test_sql_damage_explains_only_errors_of_the_disk")

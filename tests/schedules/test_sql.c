@@ -430,6 +430,32 @@ START_TEST(test_sql_free_pages_of_a_dead_leader_stay_free)
 }
 END_TEST
 
+/* Runs one of the simulator's workloads that use SQL, with disk faults enabled but none injected. */
+static void run_workload(unsigned which, unsigned mishaps)
+{
+    static const enum work works[] = {WORK_SQL, WORK_TENANT, WORK_REALM};
+    struct sim *s = story_of(3, 8110 + which);
+
+    s->faults |= FAULT_EIO;
+    s->shards[0]->mishaps = mishaps;
+    s->works = 1u << works[which];
+    story_run(s, 4000);
+    ck_assert_uint_gt(s->sql.fates.len + s->tally[TALLY_ORDER], 20);
+    story_end(s);
+}
+
+START_TEST(test_sql_no_statement_fails_on_intact_disks)
+{
+    run_workload((unsigned)_i, 0);
+}
+END_TEST
+
+START_TEST(test_sql_damage_explains_only_errors_of_the_disk)
+{
+    run_workload((unsigned)_i, MISHAP_DAMAGE | MISHAP_EIO | MISHAP_FULL);
+}
+END_TEST
+
 TCase *sql_cases(void)
 {
     TCase *tc = tcase_create("sql");
@@ -450,5 +476,7 @@ TCase *sql_cases(void)
     tcase_add_test(tc, test_sql_a_transaction_belongs_to_its_connection);
     tcase_add_test(tc, test_sql_pages_of_a_dead_leader_never_become_visible);
     tcase_add_test(tc, test_sql_free_pages_of_a_dead_leader_stay_free);
+    tcase_add_loop_test(tc, test_sql_no_statement_fails_on_intact_disks, 0, 3);
+    tcase_add_loop_test(tc, test_sql_damage_explains_only_errors_of_the_disk, 0, 3);
     return tc;
 }

@@ -250,6 +250,8 @@ static enum answer judge_error(struct sim *s, struct request *r, struct hf_slice
         return ANSWER_UNKNOWN;
     if (begins(text, "ERR") && !s->has_no_model && memmem(text.ptr, text.len, "feature level", 13) == NULL)
         hf_sim_complain(s, "an error that nobody asked for: %.*s", (int)text.len, (const char *)text.ptr);
+    if (begins(text, "SQLITE_") && !s->has_no_model)
+        hf_sim_check_sql_error(s, r, flat);
     if (begins(text, "CROSSSLOT") && !s->has_no_model && (r->slot != HF_SLOT_SEVERAL || !s->was_sharded))
         hf_sim_complain(s, "%s uses one slot, or there is one shard, and it fails with CROSSSLOT", r->bytes);
     if (begins(text, "MOVED") && !r->req.is_for_cluster)

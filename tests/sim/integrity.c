@@ -291,6 +291,31 @@ static bool has_disk_failed(const struct node *n)
     return n->disk_trouble.has_failed || hf_sim_disk_failures(hf_sim_disk_of(n), NULL) > n->disk_trouble.seen;
 }
 
+/* A node that forks brings its disk to the child, so the mishaps are noted in every turn. */
+static void note_mishaps(const struct node *n)
+{
+    if (!n->node)
+        return;
+    n->shard->mishaps |= (n->integrity.harm != HARM_NONE ? MISHAP_DAMAGE : 0) | (has_disk_failed(n) ? MISHAP_EIO : 0) |
+                         (n->disk_trouble.full_until_ms != 0 ? MISHAP_FULL : 0);
+}
+
+unsigned hf_sim_mishaps(struct sim *s, const struct request *r)
+{
+    unsigned mishaps = 0;
+
+    for (unsigned i = 0; i < s->n_all; i++)
+        note_mishaps(&s->nodes[i]);
+    for (unsigned i = 0; i < s->n_shards; i++) {
+        const struct shard *sh = s->shards[i];
+
+        if (r->slot < 0 || hf_sim_serves(sh, (uint32_t)r->slot, r->delivered[i]) ||
+            hf_sim_serves(sh, (uint32_t)r->slot, UINT64_MAX))
+            mishaps |= sh->mishaps;
+    }
+    return mishaps;
+}
+
 /* A failed sync may lose written bytes, and an unreadable page counts as damaged. A node that is cut off stays
  * undecided after the wrong one is repaired. */
 static bool has_cause(const struct sim *s, const struct node *n, enum hf_fault_kind kind)
@@ -341,6 +366,7 @@ void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
     const struct hf_fault *now = n->node && !n->is_ghost ? hf_integrity_fault(hf_replica_integrity(n->node)) : NULL;
     struct hf_fault *before = &n->integrity.fault;
 
+    note_mishaps(n);
     if (!now)
         return;
     check_disputed(s, n);

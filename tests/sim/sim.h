@@ -210,6 +210,13 @@ enum harm {
     HARM_APPLY,  /* an incorrect apply, or a copy from such a node; replies may be wrong until it is outvoted */
 };
 
+/* What has happened to a disk, and can explain an error in a reply. */
+enum mishap {
+    MISHAP_DAMAGE = 1 << 0, /* any enum harm */
+    MISHAP_EIO = 1 << 1,    /* an operation has failed */
+    MISHAP_FULL = 1 << 2,
+};
+
 /* The node that has a Raft id. */
 struct holder {
     unsigned number, life; /* life: 1 + that of the node; 0 = the id is unused */
@@ -250,6 +257,7 @@ struct shard {
     struct node *trusted; /* the operator's choice when replicas differ and no majority agrees */
     uint64_t copied_ms;   /* when the operator last saw a transfer of a copy */
     bool has_misjudged;   /* a right state was outvoted, and replaced by a wrong one */
+    unsigned mishaps;     /* MISHAP_... of its nodes, at any time */
     /* the shard's clock: one reading, the time of that reading, and the latest term in which it was read */
     int64_t clock_began_at;
     uint64_t clock_began_ms, clock_term;
@@ -609,6 +617,7 @@ struct sim {
         struct hf_sim_disk *disk; /* NULL = none */
         struct hf_object_store *objects;
         uint64_t grace_ms, down_until_ms;
+        bool has_failed; /* or stalled, at any time */
     } tier;
     struct hf_history keys[KEYS];
     uint32_t key_base; /* clients use a sliding window of keys, so that histories stay short */
@@ -886,8 +895,8 @@ void hf_sim_work_retention(struct sim *s, struct client *c);
 void hf_sim_work_tenant(struct sim *s, struct client *c);
 /* Returns true if this TOPIC_... is known to exist. Otherwise it may send a request, to create it with these words. */
 bool hf_sim_has_topic(struct sim *s, struct client *c, unsigned topic, const char *words);
-/* Returns true if a fault explains that a node cannot read a block. */
-bool hf_sim_may_lack_blocks(const struct sim *s);
+/* Returns true if a fault explains that this request cannot read a block. */
+bool hf_sim_may_lack_blocks(struct sim *s, const struct request *r);
 /* Returns an element of an array of u64 that grows with zeros. */
 uint8_t *hf_sim_element(struct hf_buf *array, uint64_t i);
 /* Complains unless the node has every block of its state on disk, and no file of another segment. */
@@ -923,8 +932,10 @@ struct request *hf_sim_send_sql(struct sim *s, struct client *c, const struct hf
                                 enum hf_read_level level, uint64_t bound_ms, hf_sim_done_cb *done);
 /* Parses its reply. Returns false if that is an error. */
 bool hf_sim_sql_results(struct hf_slice reply, struct hf_results *results);
-/* Returns false unless all its steps have succeeded. */
-bool hf_sim_sql_last_step(struct hf_slice reply, struct hf_step_result *step);
+/* Returns false unless all its steps have succeeded. Complains of a failure that no fault or limit explains. */
+bool hf_sim_sql_last_step(struct sim *s, const struct request *r, struct hf_slice reply, struct hf_step_result *step);
+/* For a request that has failed as a whole: complains unless a fault of a disk explains the error. */
+void hf_sim_check_sql_error(struct sim *s, const struct request *r, struct hf_slice reply);
 /* After settling: checks the node's tables against the replies. */
 void hf_sim_check_sql(struct sim *s, struct node *n);
 /* feed.c: registers the listener on a node that has just started. */
@@ -970,6 +981,8 @@ void hf_sim_note_writes(struct sim *s, const struct hf_state *st);
 bool hf_sim_is_by_suspect(const struct sim *s, const struct request *r);
 /* Called for a wrong reply. Returns true if a suspect computed it; that node must later report the reply's index. */
 bool hf_sim_excuse(struct sim *s, const struct request *r);
+/* Returns the MISHAP_... bits of the shards that may have executed the request. */
+unsigned hf_sim_mishaps(struct sim *s, const struct request *r);
 /* Checks what a running node reports; is_last: its process is about to end. */
 void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last);
 /* Called after all faults have ended. Returns false with `why` if a node has a fault or a different state, or has not

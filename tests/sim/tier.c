@@ -81,7 +81,10 @@ void hf_sim_tier_turn(struct sim *s)
                hf_sim_fault(s, FAULT_TIER, "%s of node %u stalls for %" PRIu64 " ms", executors[ms % 3], n->number + 1,
                             ms)) {
         hf_sim_node_hang(n->fake, executors[ms % 3], now + ms);
+    } else {
+        return;
     }
+    s->tier.has_failed = true;
 }
 
 /* ---- the final check ---------------------------------------------------------------------------------- */

@@ -344,7 +344,7 @@ static void on_fetched(struct sim *s, struct request *r, enum answer answer, str
         return;
     error = hf_sim_parse_fetched(reply, &f) ? check_owner(s, r, f.error) : HF_KAFKA_UNKNOWN_SERVER_ERROR;
     if (error != HF_KAFKA_NONE) {
-        if (error != KAFKA_REFUSED && !(error == HF_KAFKA_STORAGE_ERROR && hf_sim_may_lack_blocks(s)))
+        if (error != KAFKA_REFUSED && !(error == HF_KAFKA_STORAGE_ERROR && hf_sim_may_lack_blocks(s, r)))
             kafka_complain(s, r, error);
         return;
     }

@@ -28,7 +28,7 @@ static void on_table(struct sim *s, struct request *r, enum answer answer, struc
 {
     struct hf_step_result step;
 
-    if (hf_sim_realm_answer(s, r, answer) == ANSWER_GIVEN && hf_sim_sql_last_step(reply, &step))
+    if (hf_sim_realm_answer(s, r, answer) == ANSWER_GIVEN && hf_sim_sql_last_step(s, r, reply, &step))
         hf_sim_realm_of(s, r)->has_table = true;
 }
 
@@ -47,7 +47,8 @@ static void on_order(struct sim *s, struct request *r, enum answer answer, struc
     struct hf_step_result step;
 
     answer = hf_sim_realm_answer(s, r, answer);
-    if (answer == ANSWER_GIVEN && (hf_reply_first_tag(reply) == HF_REPLY_ARRAY || hf_sim_sql_last_step(reply, &step))) {
+    if (answer == ANSWER_GIVEN &&
+        (hf_reply_first_tag(reply) == HF_REPLY_ARRAY || hf_sim_sql_last_step(s, r, reply, &step))) {
         hf_buf_put_u64(&realm->done, r->args[0]);
         s->tally[TALLY_ORDER]++;
     } else if (answer != ANSWER_UNKNOWN) {
@@ -92,7 +93,8 @@ static void put_record(void *data, const struct hf_record *record)
 }
 
 /* Returns false if the read has failed. */
-static bool parse_view(enum view view, struct hf_slice reply, struct hf_buf *orders)
+static bool parse_view(struct sim *s, const struct request *r, enum view view, struct hf_slice reply,
+                       struct hf_buf *orders)
 {
     struct hf_reader in = hf_reader(reply);
     struct hf_step_result step = {0};
@@ -109,7 +111,7 @@ static bool parse_view(enum view view, struct hf_slice reply, struct hf_buf *ord
             put_order(orders, hf_sim_read_bulk(&in));
         return true;
     }
-    if (!hf_sim_sql_last_step(reply, &step))
+    if (!hf_sim_sql_last_step(s, r, reply, &step))
         return false;
     for (uint64_t i = 0; i < step.row_count; i++)
         hf_buf_put_u64(orders, (uint64_t)hf_sql_value_read(&step.rows).integer);
@@ -150,7 +152,7 @@ static void on_view(struct sim *s, struct request *r, enum answer answer, struct
 
     if (hf_sim_realm_answer(s, r, answer) != ANSWER_GIVEN || (view == VIEW_KEY && realm->n_flushes != 0))
         return;
-    is_whole = parse_view(view, reply, &orders) && !(view == VIEW_TOPIC && hf_sim_may_lack_blocks(s));
+    is_whole = parse_view(s, r, view, reply, &orders) && !(view == VIEW_TOPIC && hf_sim_may_lack_blocks(s, r));
     check_prefix(s, r, realm, &orders);
     is_current = orders.len >= r->args[1];
     for (size_t at = 0; at < r->args[2]; at += 8)

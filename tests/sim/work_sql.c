@@ -59,16 +59,6 @@ bool hf_sim_sql_results(struct hf_slice reply, struct hf_results *results)
     return hf_read_u8(&in) == HF_REPLY_BULK && hf_results_parse(hf_read_slice(&in), results) == NULL;
 }
 
-bool hf_sim_sql_last_step(struct hf_slice reply, struct hf_step_result *step)
-{
-    struct hf_results results;
-    bool is_ok = hf_sim_sql_results(reply, &results);
-
-    while (is_ok && hf_result_next(&results.steps, step))
-        is_ok = step->status == HF_STEP_OK;
-    return is_ok;
-}
-
 static unsigned below(struct sim *s, unsigned n)
 {
     return (unsigned)hf_prng_below(&s->prng, n);
@@ -111,48 +101,92 @@ static bool has_expired(const struct request *r, const struct hf_step_result *st
            hf_slice_is(step->code, "SQLITE_ABORT") && hf_slice_is(step->message, hf_pages_strerror(HF_E_LIMIT));
 }
 
-static bool may_be_damaged(const struct sim *s)
+static bool ends_with(struct hf_slice text, const char *end)
 {
-    return (s->faults & (FAULTS_HEALED | FAULT_ROT | FAULT_EIO | FAULT_FULL)) != 0;
+    size_t n = strlen(end);
+
+    return text.len >= n && memcmp(text.ptr + text.len - n, end, n) == 0;
 }
 
-/* A named database is looked up before the first step, so a disk error or damage there fails the whole request. */
-static bool is_catalog_unreadable(const struct sim *s, const struct request *r)
+/* A failed sync may lose written bytes, which is damage. */
+static bool is_caused_by_disk(struct sim *s, const struct request *r, struct hf_slice code, struct hf_slice message)
 {
-    return database_of(r) != 0 &&
-           ((s->tally[TALLY_EIO] != 0 && is_error(r, "SQLITE_IOERR cannot read the state database")) ||
-            (may_be_damaged(s) && is_error(r, "SQLITE_IOERR the state database is damaged")));
+    unsigned causes = 0;
+
+    if (hf_slice_is(code, "SQLITE_IOERR") && ends_with(message, hf_pages_strerror(HF_E_IO)))
+        causes = MISHAP_EIO;
+    else if (hf_slice_is(code, "SQLITE_IOERR") && ends_with(message, hf_pages_strerror(HF_E_CORRUPT)))
+        causes = MISHAP_EIO | MISHAP_DAMAGE;
+    else if (hf_slice_is(code, "SQLITE_FULL") && memmem(message.ptr, message.len, "disk", strlen("disk")))
+        causes = MISHAP_FULL;
+    return (hf_sim_mishaps(s, r) & causes) != 0;
 }
 
-/* Returns true with the last step if all steps have succeeded. A failure needs an explanation. */
-static bool has_succeeded(struct sim *s, struct request *r, struct hf_slice reply, struct hf_step_result *step)
+void hf_sim_check_sql_error(struct sim *s, const struct request *r, struct hf_slice reply)
+{
+    struct hf_reader in = hf_reader(reply);
+    struct hf_slice text = hf_read_u8(&in) == HF_REPLY_ERROR ? hf_read_slice(&in) : hf_slice_str("");
+    const uint8_t *space = memchr(text.ptr, ' ', text.len);
+
+    if (!space || !is_caused_by_disk(s, r, hf_slice(text.ptr, (size_t)(space - text.ptr)), text))
+        hf_sim_complain_of_reply(s, r, reply);
+}
+
+/* Complains unless a fault or a limit explains that this step has failed. */
+static void check_failure(struct sim *s, const struct request *r, const struct hf_step_result *step)
+{
+    if (!is_caused_by_disk(s, r, step->code, step->message) && !has_expired(r, step) &&
+        !hf_slice_is(step->code, HF_SQL_TRANSACTION_ABORTED) && !hf_slice_is(step->code, HF_SQL_TRANSACTION_TIMEOUT))
+        hf_sim_complain(s, "an SQL statement has failed: %.*s %.*s", (int)step->code.len, (const char *)step->code.ptr,
+                        (int)step->message.len, (const char *)step->message.ptr);
+}
+
+/* Returns false if the whole request has failed. *step is the first step that has failed, or else the last one. */
+static bool read_steps(struct sim *s, const struct request *r, struct hf_slice reply, struct hf_results *results,
+                       struct hf_step_result *step)
+{
+    *step = (struct hf_step_result){.status = HF_STEP_OK};
+    if (!hf_sim_sql_results(reply, results)) {
+        hf_sim_check_sql_error(s, r, reply);
+        return false;
+    }
+    while (step->status == HF_STEP_OK && hf_result_next(&results->steps, step))
+        ;
+    return true;
+}
+
+bool hf_sim_sql_last_step(struct sim *s, const struct request *r, struct hf_slice reply, struct hf_step_result *step)
 {
     struct hf_results results;
 
-    if (!hf_sim_sql_results(reply, &results)) {
-        if (!is_catalog_unreadable(s, r))
-            hf_sim_complain_of_reply(s, r, reply);
+    if (!read_steps(s, r, reply, &results, step))
         return false;
-    }
-    while (hf_result_next(&results.steps, step)) {
-        bool is_early = (r->req.level != HF_READ_LINEARIZABLE || database_of(r) == DROPPED) &&
-                        hf_slice_is(step->code, "SQLITE_ERROR");
+    if (step->status != HF_STEP_OK)
+        check_failure(s, r, step);
+    return step->status == HF_STEP_OK;
+}
 
-        if (step->status == HF_STEP_OK)
-            continue;
-        if (r->args[1] && (step->extended_code == BUSY_SNAPSHOT || hf_slice_is(step->code, "SQLITE_ABORT")))
-            return false;
-        if (is_early && database_of(r) == DROPPED)
-            s->sql.databases[DROPPED].has_tables = false;
-        if (!is_early && !may_be_damaged(s) && !has_expired(r, step) &&
-            !hf_slice_is(step->code, HF_SQL_TRANSACTION_ABORTED) &&
-            !hf_slice_is(step->code, HF_SQL_TRANSACTION_TIMEOUT))
-            hf_sim_complain(s, "an SQL statement has failed: %.*s", (int)step->message.len,
-                            (const char *)step->message.ptr);
+/* Like hf_sim_sql_last_step, but a transaction may have a conflict, and a table may be missing. */
+static bool has_succeeded(struct sim *s, struct request *r, struct hf_slice reply, struct hf_step_result *step)
+{
+    struct hf_results results;
+    bool is_early;
+
+    if (!read_steps(s, r, reply, &results, step))
         return false;
+    if (step->status == HF_STEP_OK) {
+        r->client->sql.stream = results.stream;
+        return true;
     }
-    r->client->sql.stream = results.stream;
-    return true;
+    if (r->args[1] && (step->extended_code == BUSY_SNAPSHOT || hf_slice_is(step->code, "SQLITE_ABORT")))
+        return false;
+    is_early =
+        (r->req.level != HF_READ_LINEARIZABLE || database_of(r) == DROPPED) && hf_slice_is(step->code, "SQLITE_ERROR");
+    if (!is_early)
+        check_failure(s, r, step);
+    else if (database_of(r) == DROPPED)
+        s->sql.databases[DROPPED].has_tables = false;
+    return false;
 }
 
 static int64_t read_integer(struct hf_step_result *step)

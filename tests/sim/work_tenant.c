@@ -28,7 +28,7 @@ static void on_table(struct sim *s, struct request *r, enum answer answer, struc
 {
     struct hf_step_result step;
 
-    if (answer == ANSWER_GIVEN && hf_sim_sql_last_step(reply, &step))
+    if (answer == ANSWER_GIVEN && hf_sim_sql_last_step(s, r, reply, &step))
         s->tenants[r->args[0]].has_table = true;
 }
 
@@ -65,7 +65,7 @@ static void on_sql(struct sim *s, struct request *r, enum answer answer, struct 
 {
     struct hf_step_result step;
 
-    note_order(s, r, answer, answer == ANSWER_GIVEN && hf_sim_sql_last_step(reply, &step));
+    note_order(s, r, answer, answer == ANSWER_GIVEN && hf_sim_sql_last_step(s, r, reply, &step));
 }
 
 static void on_exec(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
@@ -130,7 +130,7 @@ static void on_rows(struct sim *s, struct request *r, enum answer answer, struct
 {
     struct hf_step_result step = {0};
 
-    if (answer != ANSWER_GIVEN || !hf_sim_sql_last_step(reply, &step))
+    if (answer != ANSWER_GIVEN || !hf_sim_sql_last_step(s, r, reply, &step))
         hf_sim_complain(s, "node %u does not answer a query of its tenant", r->client->at + 1);
     for (uint64_t i = 0; i < step.row_count; i++)
         hf_buf_put_u64((void *)(uintptr_t)r->args[0], (uint64_t)hf_sql_value_read(&step.rows).integer);

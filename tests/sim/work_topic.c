@@ -117,9 +117,9 @@ bool hf_sim_has_topic(struct sim *s, struct client *c, unsigned topic, const cha
     return false;
 }
 
-bool hf_sim_may_lack_blocks(const struct sim *s)
+bool hf_sim_may_lack_blocks(struct sim *s, const struct request *r)
 {
-    return s->tally[TALLY_ROT] + s->tally[TALLY_EIO] != 0 || s->faults & FAULT_TIER;
+    return s->tier.has_failed || (hf_sim_mishaps(s, r) & (MISHAP_DAMAGE | MISHAP_EIO)) != 0;
 }
 
 /* The creation of a topic does not wait for a shard that is unreachable. */
@@ -274,7 +274,7 @@ static void on_fetched(struct sim *s, struct request *r, enum answer answer, str
 {
     bool is_linearizable = r->req.level == HF_READ_LINEARIZABLE;
     bool is_trimmed = r->args[1] < s->topic.partitions[r->args[0]].trimmed;
-    bool may_be_damaged = hf_sim_may_lack_blocks(s);
+    bool may_be_damaged = hf_sim_may_lack_blocks(s, r);
     uint64_t next;
 
     if (answer != ANSWER_GIVEN || (hf_sim_is_error(reply, "OUTOFRANGE") && (is_trimmed || !is_linearizable)) ||
