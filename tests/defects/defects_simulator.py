@@ -29,3 +29,8 @@ defect("sql-reports-an-intact-disk", "", "every 50th SQL statement fails with th
 
 defect("sql-fails-without-a-cause", "", "every 50th SQL statement fails with an error that no disk causes",
        case="schedules test_sql_damage_explains_only_errors_of_the_disk")
+
+defect("cluster-clock-runs-slow", "R4", "the cluster's clock counts only half of the time that passes",
+       ("src/shard/propose/clock.c", "    return c->base_us + (int64_t)(boot_us - c->base_boot_us);",
+        "    return c->base_us + (int64_t)(boot_us - c->base_boot_us) / ($cluster-clock-runs-slow ? 2 : 1);"),
+       case="schedules test_an_idle_lock_keeps_its_time_when_leadership_moves")

@@ -262,6 +262,9 @@ struct shard {
     int64_t clock_began_at;
     uint64_t clock_began_ms, clock_term;
     uint64_t clock_from; /* the term of the leader whose clock was read */
+    /* The time for which some node was paused: since the last entry, and in all leader changes since that reading. */
+    int64_t paused_ms, paused_in_changes_ms;
+    uint64_t clock_checked_ms;
 };
 
 struct node {
