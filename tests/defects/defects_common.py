@@ -74,7 +74,7 @@ defect("full-log-refuses-deletions", "R206", "a user cannot be deleted while the
        case="test_common the_log_is_bounded")
 
 defect("level-ignores-other-shards", "R207", "shard 0 raises its feature level above that of another shard",
-       ("src/shard/operate/operate.c", "        if (map->shards[i].level < level)",
+       ("src/shard/operate/level.c", "        if (map->shards[i].level < level)",
         "        if (map->shards[i].level < level && !$level-ignores-other-shards)"),
        case="unit_operate test_r207_shard_0_keeps_the_level_of_a_shard_that_is_not_upgraded")
 

@@ -1,6 +1,7 @@
 /* internal.h: the operator's state, private to this folder.
  *
- *   operate.c    opening and closing; membership and leadership; the feature level
+ *   operate.c    opening and closing; membership and leadership
+ *   level.c      the feature level
  *   submit.c     the operator's own commands
  *   backup.c     backups: local copies that a client reads in chunks
  *   point.c      the restore point of a backup of several shards
@@ -131,6 +132,9 @@ struct hf_operator {
 
 /* Completes the operation with this error message. */
 void hf_operation_fail(struct hf_operation *op, const char *text);
+
+/* level.c */
+void hf_operate_level_look(struct hf_operator *o); /* on the leader, periodically */
 
 /* submit.c */
 /* error is the message if the reply is an error, and empty otherwise. Both are borrowed. */
