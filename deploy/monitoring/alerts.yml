@@ -148,6 +148,14 @@ groups:
         annotations:
           summary: The nodes have been running different releases for hours
           description: Finish the upgrade. New features wait for the last node.
+      - alert: HoldfastUpgradeHeld
+        # The window keeps the seven days running while all nodes restart, or Prometheus reaches none.
+        expr: max by (cluster) (last_over_time(holdfast_upgrade_held[1h])) == 1
+        for: 7d
+        labels: {severity: warning}
+        annotations:
+          summary: The upgrade has been held for seven days
+          description: The new features are not enabled. Run holdfast upgrade finalize, or return to the previous release.
 
   - name: holdfast-shards
     rules:

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
-"""The steps of docs/operate/upgrading.md on three shards of the last release, while restricted users write through
-every port. Needs a Python with confluent-kafka.
+"""The steps of docs/operate/upgrading.md under load: from the last release to this one, back, forward again,
+and finalize. Restricted users write through every port, and no acknowledged write may be lost. A feature that changes
+what is replicated or stored belongs in this load.
+Needs a Python with confluent-kafka.
 Run: HOLDFASTD=build/holdfastd KAFKA_PYTHON=... tests/cluster/test_upgrade_load.py"""
 import collections
 import contextlib
@@ -19,7 +21,7 @@ from tenant_sample import Sample
 from tenants import name_in
 from tool_runs import succeed
 
-SHARDS, PARTITIONS = 3, 4
+PARTITIONS = 4
 PASSWORD = "secret"
 INTERVAL = 0.1  # between the writes of a client
 REFUSALS = ("NOLEADER", "LOADING", "TRYAGAIN", "CLUSTERDOWN", "MOVED", "TRANSACTION_ABORTED", "TRANSACTION_TIMEOUT")
@@ -139,10 +141,10 @@ class SqlWriter(Writer):
 
 
 class KafkaClients(subprocess.Popen):
-    def __init__(self, c):
+    def __init__(self, c, n_shards):
         for topic in "source", "copy":
             c.call("HF.TOPIC", "CREATE", topic, "PARTITIONS", PARTITIONS)
-            assert len(set(c.shards_of(topic, PARTITIONS))) == SHARDS
+            assert len(set(c.shards_of(topic, PARTITIONS))) == n_shards
         c.call("ACL", "SETUSER", "events", "on", f">{PASSWORD}", "~topic:source", "~topic:copy", "~group:*",
                "~txn:copier", "+hf.produce", "+hf.fetch", "+hf.group")
         super().__init__([os.environ["KAFKA_PYTHON"], os.path.join(TOP, "tests/cluster/upgrade_kafka.py"),
@@ -209,39 +211,50 @@ def restored(backup, n_shards):
         yield c.nodes[0]
 
 
-def test_the_manual_upgrades_shards_under_load():
+def there_and_back(n_shards):
+    def change_release(binary):
+        for machine in c.machines:
+            wait_for_writes(clients)
+            subprocess.run([binary, *machine.command("--check")[1:]], env=CLEAN, capture_output=True, check=True)
+            assert machine.stop() == 0
+            machine.binary = binary
+            machine.start()
+            wait_for_status(first)
+            for tenant in tenants:
+                tenant.step(machine)
+            assert {level(node) for node in nodes} == {LAST_LEVEL}
+        wait_for_writes(clients)
+        succeed("check", *at(first))
+
     if not os.environ.get("KAFKA_PYTHON"):
         raise Skip("needs KAFKA_PYTHON")
-    c = Machines(3, processes=SHARDS + 1, shards=SHARDS).with_kafka().with_sql()
+    c = Machines(3, processes=n_shards + 1, shards=n_shards).with_kafka().with_sql()
     for machine in c.machines:
         machine.binary = old_server(LAST_LEVEL)
     with c, contextlib.ExitStack() as load:
-        first, nodes = c.machines[0], [node for node in c.nodes if node.index < SHARDS]
-        tags = [add_application(c, shard) for shard in range(SHARDS)]
+        first, nodes = c.machines[0], [node for node in c.nodes if node.index < n_shards]
+        tags = [add_application(c, shard) for shard in range(n_shards)]
+        tenants = [Sample(first, name_in(c, shard)) for shard in range(n_shards)]
         kinds = itertools.product((Writer, ClusterWriter, SessionWriter, SqlWriter), tags)
         writers = [load.enter_context(kind(nodes[2 * i % len(nodes):] + nodes, tag))
                    for i, (kind, tag) in enumerate(kinds)]
-        kafka = load.enter_context(KafkaClients(c))
+        kafka = load.enter_context(KafkaClients(c, n_shards))
         clients = [*writers, kafka]
 
-        for machine in c.machines:
-            wait_for_writes(clients)
-            assert {level(node) for node in nodes} == {LAST_LEVEL}
-            assert machine.stop() == 0
-            machine.binary = HOLDFASTD
-            machine.start()
-            wait_for_status(first)
-        wait_for_status(first, f"feature level {NEW_LEVEL}")
-        wait_for("the level of all nodes", lambda: {level(node) for node in nodes} == {NEW_LEVEL})
+        for binary in HOLDFASTD, old_server(LAST_LEVEL), HOLDFASTD:
+            change_release(binary)
+        wait_for_status(first, "upgrade: held")
+        succeed("upgrade", "finalize", "--yes", *at(first))
+        assert {level(node) for node in nodes} == {NEW_LEVEL}
         wait_for_writes(clients)
-        succeed("check", *at(first))
-        for words in ("shard", "list"), ("topic", "list"), ("group", "list"), ("database", "list"):
+        for words in ("status",), ("shard", "list"), ("topic", "list"), ("group", "list"), ("database", "list"):
             subprocess.run([old_tool(LAST_LEVEL), *words, *at(first)], env=CLEAN, stdout=subprocess.DEVNULL, check=True)
 
-        tenants = [Sample(first, name_in(c, shard)) for shard in range(SHARDS)]
-        succeed("rebalance", "--shards", SHARDS + 1, *at(first))
-        c.settle_shards(SHARDS + 1)
-        wait_for_writes(clients)
+        if n_shards > 1:
+            n_shards += 1
+            succeed("rebalance", "--shards", n_shards, *at(first))
+            c.settle_shards(n_shards)
+            wait_for_writes(clients)
         kafka.verify()
         load.close()
         print(f"     {sum(len(writer.acknowledged) for writer in writers)} writes; errors: "
@@ -251,13 +264,21 @@ def test_the_manual_upgrades_shards_under_load():
         c.same_digests()
         backup = os.path.join(c.dir, "backup")
         succeed("backup", "--out", backup, *at(first))
-        with restored(backup, SHARDS + 1) as copy:
-            for node in c.nodes[-1], copy:
+        with restored(backup, n_shards) as copy:
+            for node in c.members_of(n_shards - 1)[-1], copy:
                 for writer in writers:
                     writer.verify(node)
                 for tenant in tenants:
                     tenant.check(node)
 
 
+def test_there_and_back_with_one_shard():
+    there_and_back(1)
+
+
+def test_there_and_back_with_three_shards():
+    there_and_back(3)
+
+
 if __name__ == "__main__":
-    run_tests([test_the_manual_upgrades_shards_under_load])
+    run_tests([test_there_and_back_with_one_shard, test_there_and_back_with_three_shards])

@@ -81,7 +81,7 @@ LAYERS = {
         "snapshot": "peer inspect records store",
         "integrity": "acl apply consensus datadir entry peer snapshot inspect records store",
         "propose": "consensus command entry apply resp trace",
-        "proxy": "command peer resp",
+        "proxy": "command entry peer resp",
         "dispatch": "acl command common propose proxy consensus apply resp entry trace integrity pipeline script sql",
         "mesh": "acl apply command consensus dispatch entry peer placement proxy resp",
         "route": "acl batch command common coord dispatch group mesh script sql tenant topic",
@@ -111,7 +111,7 @@ LAYERS = {
         "redis": "acl audit client resp command local dispatch load mesh notify pipeline route sql tls",
         "kafka": "acl audit batch broker client command consensus coord dispatch group load local mesh route topic "
                  "transaction",
-        "http": "audit command local tls uv",
+        "http": "audit command entry local tls uv",
         "ui": "client command http redis uv acl",
         "hrana": "acl client command http pipeline redis tls",
     },
@@ -126,7 +126,7 @@ LAYERS = {
         "extension": "dialect pipeline reach",
     },
     "tool": {
-        "tool": "acl command config dialect local reach resp store tls uv",
+        "tool": "acl command config dialect entry local reach resp store tls uv",
         "replay": "tool common apply archive batch cipher command config datadir entry group inspect local object rdb "
                   "records acl coord pipeline placement script sql store tenant topic transaction types uv",
         "shell": "tool inspect pipeline",
@@ -151,7 +151,7 @@ INDEPENDENT = [{"raft", "storage"}, {"server", "extension"}]
 PUBLIC = {
     "value": "read reply",
     "placement": "fork spares step",
-    "entry": "attempt senders",
+    "entry": "attempt level senders",
     "map": "breakage invariants ownership recovery slots space",
     "uv": "io uv_env",
     "tls": "pem",

@@ -18,6 +18,21 @@ tests:
               summary: The nodes have been running different releases for hours
               description: Finish the upgrade. New features wait for the last node.
 
+  - name: an upgrade that nobody finalizes, with a restart of its only node, and one that is finalized on the sixth day
+    interval: 30m
+    input_series:
+      - {series: 'holdfast_upgrade_held{cluster="main", instance="a"}', values: 1x95 stale 1x300}
+      - {series: 'holdfast_upgrade_held{cluster="done", instance="b"}', values: 1x270 0x130}
+    alert_rule_test:
+      - {alertname: HoldfastUpgradeHeld, eval_time: 6d23h, exp_alerts: []}
+      - alertname: HoldfastUpgradeHeld
+        eval_time: 7d1h
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main}
+            exp_annotations:
+              summary: The upgrade has been held for seven days
+              description: The new features are not enabled. Run holdfast upgrade finalize, or return to the previous release.
+
   - name: backups that stopped after the first day, at a node that has started since then
     interval: 1h
     input_series:

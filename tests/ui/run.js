@@ -15,11 +15,13 @@ import * as sql from './sql.js';
 import * as summary from './summary.js';
 import * as tenants from './tenants.js';
 import * as topics from './topics.js';
+import * as upgrade from './upgrade.js';
 
 const wanted = process.argv.slice(2).filter((arg) => !arg.startsWith('--'));
+const views = [summary, look, keys, edit, topics, sql, tenants, space, archive, rights];
 const suites = process.argv.includes('--pictures')
     ? [await import('./pictures.js')]
-    : [summary, look, keys, edit, topics, sql, tenants, space, archive, rights, failover, faults, copies, shards];
+    : [...views, failover, faults, copies, shards, upgrade];
 const tests = suites.flatMap((suite) => Object.entries(suite));
 let passed = 0,
     failed = 0;

@@ -15,9 +15,11 @@ import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
-from harness import CLEAN, Cluster, ReplyError, Skip, at, need_crash_points, tool, wait_for  # noqa: E402
+from harness import CLEAN, HOLDFASTD, Cluster, ReplyError, Skip, at, need_crash_points, tool, wait_for  # noqa: E402
 from operations import SMALL, cut_journals, fill  # noqa: E402
+from releases import LAST_LEVEL, old_server  # noqa: E402
 from shards import Sharded  # noqa: E402
+from tool_runs import succeed  # noqa: E402
 
 
 def from_text(arg):
@@ -153,6 +155,21 @@ class Hands:
 
     def kill_first_shard(self):
         self.sharded.named("a").kill()
+
+    def hold_upgrade(self):
+        """Upgrades a second cluster, of two shards. Returns the address of its page."""
+        c = self.sharded = Sharded(2, voters=1)
+        c.binary = c.nodes[0].binary = old_server(LAST_LEVEL)
+        self.stack.enter_context(c)
+        for node in c.nodes:
+            assert node.stop() == 0
+            node.binary = HOLDFASTD
+            node.start().wait_ready()
+        c.settle_shards()
+        return f"http://127.0.0.1:{c.nodes[0].http_port}/ui"
+
+    def finalize(self):
+        succeed("upgrade", "finalize", "--yes", *at(self.sharded.nodes[0]))
 
     def end_shards(self):
         self.stack.close()

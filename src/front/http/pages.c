@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "command/status.h"
+#include "entry/level.h"
 #include "http/http.h"
 #include "local/route.h"
 
@@ -102,6 +103,10 @@ static void put_metrics(struct hf_stats *stats, const struct hf_node_status *st,
                  strcmp(st->role, "idle") == 0);
     hf_gauge_set(hf_stats_gauge(stats, "shard", NULL, "The shard of this node; -1 if it is idle"),
                  st->n_shards != 0 ? (int64_t)st->shard : -1);
+    hf_gauge_set(hf_stats_gauge(stats, "feature_level", NULL, "Feature level of this node's shard"), st->level);
+    hf_gauge_set(hf_stats_gauge(stats, "upgrade_held", NULL,
+                                "1 if the feature level waits for holdfast upgrade finalize, else 0"),
+                 hf_level_is_held(st->level));
     count_members(stats, st);
     set_zone_gauges(stats, st);
     count_threads(stats, st);

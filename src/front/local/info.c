@@ -15,6 +15,7 @@
 #include "command/status.h"
 #include "command/stored_map.h"
 #include "coord/coord.h"
+#include "entry/level.h"
 #include "local/client.h"
 #include "local/route.h"
 #include "local/rows.h"
@@ -464,6 +465,7 @@ static void put_members(struct info *info)
     const struct hf_node_status *st = info->st;
     bool is_member = st->self_role != NULL && st->self_role[0] != '\0', is_leader = hf_node_is_leader(st);
     struct hf_gauge *clock = hf_stats_gauge(st->stats, HF_METRIC_CLOCK, NULL, HF_METRIC_CLOCK_HELP);
+    uint32_t automatic = hf_level_automatic(st->level);
 
     put(info, "members", st->n_peers + is_member);
     put_text(info, "member_name", st->name);
@@ -472,7 +474,10 @@ static void put_members(struct info *info)
     put_text(info, "member_address", st->peer_address);
     put_zones(info);
     put(info, "feature_level", st->level);
-    put(info, "feature_level_max", st->level_max);
+    /* Scripts wait until the level has reached this one, so it must not count a level that is held. */
+    put(info, "feature_level_max", automatic < st->level_max ? automatic : st->level_max);
+    put(info, "feature_level_supported", st->level_max);
+    put(info, "upgrade_held", hf_level_is_held(st->level));
     hf_buf_printf(&info->text, "clock_ahead_ms:%" PRId64 "\r\n", hf_gauge_get(clock));
     for (uint32_t i = 0; i < st->n_peers; i++) {
         const struct hf_node_peer_status *peer = &st->peers[i];

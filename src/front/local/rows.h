@@ -14,6 +14,7 @@ extern const struct hf_command hf_commands_archive[];
 extern const struct hf_command hf_commands_sync[];
 extern const struct hf_command hf_commands_member[];
 extern const struct hf_command hf_commands_check[];
+extern const struct hf_command hf_commands_upgrade[];
 extern const struct hf_command hf_commands_pubsub[];
 extern const struct hf_command hf_commands_unwatch[];
 extern const struct hf_command hf_commands_consistency[];

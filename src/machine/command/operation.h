@@ -78,6 +78,8 @@ struct hf_operator_ops {
     /* ACL LOAD and ACL SAVE, using this node's `aclfile`. */
     void (*users_load)(void *data, struct hf_operation *op);
     void (*users_save)(void *data, struct hf_operation *op);
+    /* HF.UPGRADE FINALIZE returns the feature level. */
+    void (*finalize)(void *data, struct hf_operation *op);
     /* HF.COMPACT, which has a separate provider. */
     void *compaction;
     void (*compact_start)(void *compaction, struct hf_operation *op);

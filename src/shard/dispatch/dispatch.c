@@ -14,6 +14,7 @@
 #include "command/status.h"
 #include "dispatch/internal.h"
 #include "dispatch/realm.h"
+#include "entry/level.h"
 
 #include <inttypes.h>
 
@@ -330,8 +331,11 @@ static bool give_up_first(struct hf_dispatcher *d, struct hf_lane *lane)
     req->detail = req->missing_level;
     if (req->missing_level == 0)
         hf_dispatch_fail(req, HF_CAUSE_LEADER_TIMEOUT);
+    else if (hf_dispatcher_unready(d) & HF_UNREADY_BEHIND)
+        hf_dispatch_fail(req, HF_CAUSE_LOADING);
     else
-        hf_dispatch_fail(req, hf_dispatcher_unready(d) & HF_UNREADY_BEHIND ? HF_CAUSE_LOADING : HF_CAUSE_LEVEL);
+        hf_dispatch_fail(req, req->missing_level > hf_level_automatic(hf_dispatch_level(d)) ? HF_CAUSE_HELD
+                                                                                            : HF_CAUSE_LEVEL);
     return true;
 }
 

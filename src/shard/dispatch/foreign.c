@@ -22,10 +22,11 @@ static bool is_paused(const struct hf_dispatcher *d, struct hf_lane *lane, struc
     return lane->is_paused;
 }
 
-static enum hf_wait refuse(struct hf_lane *lane, struct hf_dispatch_req *req)
+static enum hf_wait refuse(struct hf_lane *lane, struct hf_dispatch_req *req, enum hf_cause cause)
 {
     hf_dispatch_leave_queue(lane, req);
-    hf_dispatch_fail(req, HF_CAUSE_LEADER_TIMEOUT);
+    req->detail = req->missing_level;
+    hf_dispatch_fail(req, cause);
     return WAIT_NOTHING;
 }
 
@@ -55,13 +56,14 @@ enum hf_wait hf_dispatch_start_foreign(struct hf_dispatcher *d, struct hf_lane *
         enum hf_clearance clearance = lane->guard(req);
 
         if (clearance != HF_CLEARANCE_NOW)
-            return clearance == HF_CLEARANCE_LATER ? WAIT_LEADER : refuse(lane, req);
+            return clearance == HF_CLEARANCE_LATER ? WAIT_LEADER : refuse(lane, req, HF_CAUSE_LEADER_TIMEOUT);
     }
     req->missing_level = 0;
     if (shard->level < HF_LEVEL_MAX && req->command->flags & HF_CMD_WRITE && hf_dispatch_plan(req) == 0 &&
         d->plan.level > shard->level) {
         req->missing_level = d->plan.level;
-        return WAIT_LEADER;
+        /* Once this node's shard is finalized, the other one is about to be, or the view of it is outdated. */
+        return hf_dispatch_is_held(d->home, req->missing_level) ? refuse(lane, req, HF_CAUSE_HELD) : WAIT_LEADER;
     }
     return hf_dispatch_forward(d, lane, req, shard->leader, shard->term);
 }

@@ -382,6 +382,9 @@ bool hf_dispatch_may_start(const struct hf_lane *lane, enum lane_kind kind, uint
 void hf_dispatch_leave_queue(struct hf_lane *lane, struct hf_dispatch_req *req);
 void hf_dispatch_take_off(struct hf_lane *lane, struct hf_dispatch_req *req, enum lane_kind kind, uint64_t node_id,
                           uint64_t term);
+/* Whether this level needs the end of a hold, so that waiting for it is useless (R803). A node that lags may not have
+ * applied that end yet. */
+bool hf_dispatch_is_held(const struct hf_dispatcher *d, uint32_t level);
 enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req,
                                  uint64_t leader, uint64_t term);
 enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req);

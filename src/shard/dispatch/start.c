@@ -17,6 +17,7 @@
 #include "command/operation.h"
 #include "command/ops.h"
 #include "dispatch/internal.h"
+#include "entry/level.h"
 #include "sql/ops.h"
 #include "sql/sql.h"
 
@@ -231,6 +232,11 @@ static uint32_t lowest_known_level(const struct hf_dispatcher *d)
     return level;
 }
 
+bool hf_dispatch_is_held(const struct hf_dispatcher *d, uint32_t level)
+{
+    return level > hf_level_automatic(hf_state_level(d->state)) && !(hf_dispatcher_unready(d) & HF_UNREADY_BEHIND);
+}
+
 /* Refused when a member is known to be of an older release; else the level is about to rise: all members of a new
  * cluster have to be heard of first. The client's node counts the time, but one of an older release forwards
  * options that it does not know, so the leader must refuse those. */
@@ -243,6 +249,8 @@ static enum hf_wait wait_for_level(struct hf_dispatcher *d, struct hf_dispatch_r
     req->missing_level = d->plan.level;
     if (!leads && hf_dispatcher_unready(d) & HF_UNREADY_COPY) /* the level arrives with the copy, which takes long */
         return fail_first(req, HF_CAUSE_LOADING, 0);
+    if (hf_dispatch_is_held(d, req->missing_level))
+        return fail_first(req, HF_CAUSE_HELD, req->missing_level);
     if (level == 0 || level >= req->missing_level)
         return WAIT_LEADER;
     return fail_first(req, HF_CAUSE_LEVEL, req->missing_level);

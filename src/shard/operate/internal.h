@@ -1,7 +1,7 @@
 /* internal.h: the operator's state, private to this folder.
  *
  *   operate.c    opening and closing; membership and leadership
- *   level.c      the feature level
+ *   level.c      the feature level, and HF.UPGRADE
  *   submit.c     the operator's own commands
  *   backup.c     backups: local copies that a client reads in chunks
  *   point.c      the restore point of a backup of several shards
@@ -111,7 +111,8 @@ struct hf_operator {
     struct hf_timer rescue_timer;
 
     bool leads, is_raising;
-    uint32_t raised_level; /* while is_raising */
+    uint32_t raised_level;           /* while is_raising */
+    struct hf_operation *finalizing; /* waits for that raise; or NULL */
     struct hf_timer level_timer;
     struct hf_propose_req raise;
     bool is_recording_zones;
@@ -135,6 +136,7 @@ void hf_operation_fail(struct hf_operation *op, const char *text);
 
 /* level.c */
 void hf_operate_level_look(struct hf_operator *o); /* on the leader, periodically */
+void hf_operate_finalize(void *data, struct hf_operation *op);
 
 /* submit.c */
 /* error is the message if the reply is an error, and empty otherwise. Both are borrowed. */

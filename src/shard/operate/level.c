@@ -1,8 +1,12 @@
 /* level.c: raises the feature level of this node's shard.
  *
  * After its election and once a second, the leader checks whether every member has announced a level above the
- * cluster's. If so, it proposes an entry that raises the level (R26). If that fails, the next check repeats it. */
+ * cluster's. If so, it proposes an entry that raises the level (R26), but only as far as entry/level.h allows. If that
+ * fails, the next check repeats it. HF.UPGRADE FINALIZE proposes the remaining step. It makes one attempt, so a refused
+ * command has no later effect. */
+#include "entry/level.h"
 #include "base/assert.h"
+#include "base/crashpoint.h"
 #include "base/log.h"
 #include "command/hidden.h"
 #include "members/members.h"
@@ -10,23 +14,57 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
+
+#define FIRST_OWN_INDEX 2u /* of the first leader of a log, which begins with its configuration */
 
 static void on_raised(struct hf_propose_req *req, enum hf_fate fate, struct hf_slice reply)
 {
     struct hf_operator *o = req->data;
+    struct hf_operation *op = o->finalizing;
 
     (void)reply;
     o->is_raising = false;
+    o->finalizing = NULL;
     if (fate == HF_FATE_APPLIED)
-        HF_LOG_INFO("operate", "the cluster's feature level was raised", "level=%" PRIu32, hf_state_level(o->state));
+        HF_LOG_INFO("operate", "the cluster's feature level was raised", "level=%" PRIu32, o->raised_level);
+    if (op == NULL)
+        return;
+    hf_crash_point("finalize-decided");
+    if (fate == HF_FATE_APPLIED)
+        hf_reply_int(&op->reply, o->raised_level);
+    else if (fate == HF_FATE_REFUSED)
+        hf_reply_error(&op->reply, "TRYAGAIN the leader has changed; the feature level was not raised");
+    else
+        hf_reply_error(&op->reply, "UNKNOWN outcome: the feature level may have been raised; repeat the command");
+    hf_operation_done(op);
+}
+
+/* Returns false if this node no longer leads, or has too much to do. */
+static bool raise_to(struct hf_operator *o, uint32_t level)
+{
+    const struct hf_command *row = hf_command_internal(hf_slice_str(HF_COMMAND_LEVEL));
+    char text[16];
+    struct hf_slice words[] = {hf_slice_str(HF_COMMAND_LEVEL), hf_slice(text, 0)};
+
+    HF_ASSERT(!o->is_raising && level <= hf_consensus_members_level(o->consensus));
+    words[1].len = (size_t)snprintf(text, sizeof text, "%" PRIu32, level);
+    if (hf_command_plan(row, &o->plan, &(struct hf_args){words, 2}) != 0)
+        HF_UNREACHABLE();
+    o->raise = (struct hf_propose_req){.data = o, .cb = on_raised};
+    if (hf_propose(o->proposer, &o->raise, &o->plan) < 0)
+        return false;
+    o->is_raising = true;
+    o->raised_level = level;
+    HF_LOG_INFO("operate", "every member supports a higher feature level: raising the cluster's level",
+                "from=%" PRIu32 " to=%" PRIu32, hf_state_level(o->state), level);
+    return true;
 }
 
 /* Shard 0 stays at the lowest level of the others, so that they can apply all that it makes (R207). */
-static uint32_t highest_level(const struct hf_operator *o)
+static uint32_t level_of_other_shards(const struct hf_operator *o)
 {
     const struct hf_map *map = hf_state_map(o->state);
-    uint32_t level = hf_state_level(o->state) == 1 ? HF_LEVEL_MAX : HF_LEVEL_AUTOMATIC;
+    uint32_t level = HF_LEVEL_MAX;
 
     if (hf_consensus_shard(o->consensus) != 0)
         return level;
@@ -39,30 +77,58 @@ static uint32_t highest_level(const struct hf_operator *o)
     return level;
 }
 
+/* A leader that is still applying the entries of earlier terms, as after a restart, can have the empty state of a
+ * cluster that is not new. Rising from there would end the hold (R801). */
+static bool may_only_seem_new(const struct hf_operator *o)
+{
+    uint64_t own_index = hf_consensus_own_term_index(o->consensus);
+
+    return hf_state_level(o->state) == HF_LEVEL_FIRST && own_index > FIRST_OWN_INDEX &&
+           hf_state_reported_index(o->state) + 1 < own_index;
+}
+
 void hf_operate_level_look(struct hf_operator *o)
 {
     uint32_t level = hf_consensus_members_level(o->consensus), present = hf_state_level(o->state);
-    const struct hf_command *row = hf_command_internal(hf_slice_str(HF_COMMAND_LEVEL));
-    char text[16];
-    struct hf_slice words[] = {hf_slice_str(HF_COMMAND_LEVEL), hf_slice(text, 0)};
-    struct hf_args args = {words, 2};
-    int rc;
 
-    if (level > highest_level(o))
-        level = highest_level(o);
-    if (o->is_raising || level <= present)
-        return;
-    words[1].len = (size_t)snprintf(text, sizeof text, "%" PRIu32, level);
-    if (hf_command_plan(row, &o->plan, &args) != 0)
-        HF_UNREACHABLE();
-    memset(&o->raise, 0, sizeof o->raise);
-    o->raise.data = o;
-    o->raise.cb = on_raised;
-    rc = hf_propose(o->proposer, &o->raise, &o->plan);
-    if (rc < 0) /* not the leader any more, or too much to do: the next look comes */
-        return;
-    o->is_raising = true;
-    o->raised_level = level;
-    HF_LOG_INFO("operate", "every member supports a higher feature level: raising the cluster's level",
-                "from=%" PRIu32 " to=%" PRIu32, present, level);
+    if (level > level_of_other_shards(o))
+        level = level_of_other_shards(o);
+    if (level > hf_level_automatic(present))
+        level = hf_level_automatic(present);
+    if (!o->is_raising && level > present && !may_only_seem_new(o))
+        (void)raise_to(o, level);
+}
+
+/* Returns why the hold cannot end now, or NULL. */
+static const char *obstacle_to_finalizing(const struct hf_operator *o)
+{
+    if (!o->leads)
+        return "TRYAGAIN this node does not lead its shard; the upgrade was not finalized";
+    /* A member that is down counts as level 0, because it may return with the previous release (R802). */
+    if (hf_consensus_members_level(o->consensus) < HF_LEVEL_MAX)
+        return "ERR a member of this shard is down or runs an earlier release; the upgrade was not finalized";
+    /* The automatic steps also record settings, which depend on the level that they leave. */
+    if (o->is_raising || !hf_level_is_held(hf_state_level(o->state)))
+        return "TRYAGAIN the feature level is still rising";
+    if (level_of_other_shards(o) < HF_LEVEL_MAX)
+        return "TRYAGAIN shard 0 is finalized last, and not all other shards have reported that they are";
+    return NULL;
+}
+
+void hf_operate_finalize(void *data, struct hf_operation *op)
+{
+    struct hf_operator *o = data;
+    const char *obstacle = obstacle_to_finalizing(o);
+
+    if (hf_state_level(o->state) == HF_LEVEL_MAX) {
+        hf_reply_int(&op->reply, HF_LEVEL_MAX);
+        hf_operation_done(op);
+    } else if (obstacle != NULL) {
+        hf_operation_fail(op, obstacle);
+    } else if (!raise_to(o, HF_LEVEL_MAX)) {
+        hf_operation_fail(op, "TRYAGAIN the leader is busy or changing; the upgrade was not finalized");
+    } else {
+        o->finalizing = op;
+        hf_crash_point("finalize-proposed");
+    }
 }

@@ -167,7 +167,8 @@ int hf_operator_open(struct hf_env *env, const struct hf_operator_config *config
                                       .check_status = hf_operate_check_status,
                                       .config_set = hf_operate_config_set_pairs,
                                       .users_load = hf_operate_users_load,
-                                      .users_save = hf_operate_users_save};
+                                      .users_save = hf_operate_users_save,
+                                      .finalize = hf_operate_finalize};
     o->budget.gauge = hf_stats_gauge(stats, HF_METRIC_BUDGET, NULL, HF_METRIC_BUDGET_HELP);
     hf_operate_backups_open(o, stats);
     hf_operate_settings_open(o);
@@ -190,6 +191,8 @@ void hf_operator_close(struct hf_operator *o)
         hf_operation_fail(call->op, closing_text);
         hf_free(call);
     }
+    if (o->finalizing != NULL)
+        hf_operation_fail(o->finalizing, closing_text);
     hf_operate_backups_close(o);
     hf_operate_awaited_close(o);
     hf_operate_settings_close(o);

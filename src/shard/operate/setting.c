@@ -18,6 +18,7 @@
 #include "command/status.h"
 #include "command/tenant_events.h"
 #include "dispatch/realm.h"
+#include "entry/level.h"
 #include "operate/internal.h"
 
 #include <inttypes.h>
@@ -256,9 +257,11 @@ static bool may_write(struct hf_operator *o, const struct hf_slice *names, const
         if (hf_state_level(o->state) < level) {
             hf_reply_errorf(reply,
                             "ERR CONFIG SET failed (possibly related to argument '%.*s') - it is a setting of the "
-                            "whole cluster, which is at feature level %" PRIu32 " and needs %" PRIu32
-                            ": the level rises automatically when every member runs a release that supports it",
-                            (int)names[i].len, (const char *)names[i].ptr, hf_state_level(o->state), level);
+                            "whole cluster, which is at feature level %" PRIu32 " and needs %" PRIu32 ": %s",
+                            (int)names[i].len, (const char *)names[i].ptr, hf_state_level(o->state), level,
+                            level > hf_level_automatic(hf_state_level(o->state))
+                                ? HF_LEVEL_HELD_TEXT
+                                : "the level rises automatically when every member runs a release that supports it");
             return false;
         }
     }

@@ -3,6 +3,7 @@
 
 #include "command/slot.h"
 #include "command/status.h"
+#include "entry/level.h"
 
 #include <inttypes.h>
 
@@ -54,6 +55,8 @@ static const struct {
     [HF_CAUSE_LEVEL] =
         {HF_OUTCOME_NEEDS_LEVEL, "ERR the command was not executed: it needs feature level ",
          ", and not all members of the cluster have reported a release that supports it; upgrade and start them first"},
+    [HF_CAUSE_HELD] = {HF_OUTCOME_NEEDS_LEVEL, "ERR the command was not executed: it needs feature level ",
+                       ", and " HF_LEVEL_HELD_TEXT},
     [HF_CAUSE_MISROUTED] = {HF_OUTCOME_MISROUTED,
                             "MISROUTED This shard does not serve the slot; the command was not executed", NULL},
     [HF_CAUSE_CROSS_SLOT] = {HF_OUTCOME_REPLIED, HF_ERR_CROSSSLOT, NULL},

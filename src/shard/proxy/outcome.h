@@ -39,6 +39,7 @@ enum hf_cause {
     HF_CAUSE_TOO_LARGE_TO_FORWARD,
     HF_CAUSE_LOADING,
     HF_CAUSE_LEVEL, /* detail: the required level */
+    HF_CAUSE_HELD,  /* likewise */
     HF_CAUSE_MISROUTED,
     HF_CAUSE_CROSS_SLOT,
     HF_CAUSE_SOME_SHARDS,

@@ -104,14 +104,16 @@ static void put_removal(struct hf_buf *out, const struct hf_setup *s, const stru
     put_stop(out, m);
 }
 
-/* A new cluster accepts these settings once its feature level has risen. */
+/* A new cluster accepts these settings once its feature level has risen. One that is restored from the data of an
+ * earlier release is held below the newest level. */
 static void put_cluster_settings(struct hf_buf *out, const struct hf_setup *s)
 {
     if (!s->cluster.first)
         return;
     hf_buf_printf(out, "\nThen apply the settings of the whole cluster%s:\n",
                   hf_setup_find(&s->cluster, "archive") ? ", which starts the archive" : "");
-    hf_buf_printf(out, "  until holdfast status | grep 'feature level %u'; do sleep 1; done\n", HF_LEVEL_MAX);
+    hf_buf_printf(out, "  until holdfast status | grep 'feature level [%u-%u]'; do sleep 1; done\n", HF_LEVEL_AUTOMATIC,
+                  HF_LEVEL_MAX);
     hf_buf_printf(out, "  holdfast cli CONFIG SET");
     for (const struct hf_setup_setting *x = s->cluster.first; x; x = x->next) {
         hf_buf_printf(out, " %s ", x->name);

@@ -36,6 +36,7 @@ static const struct {
     {"bench", "measure throughput and latency", hf_tool_bench, ROOT},
     {"member", "list, add, remove, promote, demote or replace members, or mark spares", hf_tool_member, ROOT},
     {"transfer", "transfer leadership", hf_tool_transfer, ROOT},
+    {"upgrade", "end the hold of an upgrade: holdfast upgrade finalize", hf_tool_upgrade, ROOT},
     {"rebalance", "split shards, move replicas and spread leaders over the machines", hf_tool_rebalance, ROOT},
     {"shard", "list the shards, find that of a key, or give a tenant its own", hf_tool_shard, ROOT},
     {"backup", "write the cluster's state to a file; backup verify FILE checks one", hf_tool_backup, ROOT},

@@ -32,6 +32,7 @@ sources = files(
   'terminal.c',
   'times.c',
   'top.c',
+  'upgrade.c',
   'words.c',
 )
 hiredis_tool_dep = dependency('hiredis')

@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "entry/entry.h"
 #include "tool/archive_status.h"
 #include "tool/follow_status.h"
 #include "tool/info.h"
@@ -59,9 +60,9 @@ struct node {
     struct fault fault, last_fault;
     struct stall stall;
     uint64_t n_repairs;
-    bool is_answering, is_duplicate;
+    bool is_answering, is_duplicate, is_held;
     uint64_t shard, id, term, leader_id, commit_index, applied_index, clients, rss_bytes, uptime_s;
-    uint64_t journal_bytes, journal_bytes_max, level, level_max;
+    uint64_t journal_bytes, journal_bytes_max, level, level_max, level_supported;
     uint32_t n_copies;
     struct copy copies[COPIES_MAX];
     uint64_t lag;           /* entries behind the leader's commit index */
@@ -456,6 +457,10 @@ static void read_info(struct node *node, const redisReply *info)
     node->journal_bytes_max = hf_info_number(info, "journal_bytes_max");
     node->level = hf_info_number(info, "feature_level");
     node->level_max = hf_info_number(info, "feature_level_max");
+    node->level_supported = hf_info_number(info, "feature_level_supported");
+    if (node->level_supported == 0) /* releases without a hold */
+        node->level_supported = node->level_max;
+    node->is_held = hf_info_number(info, "upgrade_held") != 0;
     if (!hf_parse_int64(hf_info_field(info, "clock_ahead_ms"), &node->clock_ahead_ms)) /* not told by older releases */
         node->clock_ahead_ms = 0;
     read_copies(node, info);
@@ -728,6 +733,32 @@ static void print_zones(const struct survey *s)
         printf("note: the leader is not in the first of leader-zones (%s): %s\n", z.preferred, z.note);
 }
 
+/* A leader of the previous release reports no hold, and a follower that lags may report one that has ended. */
+static const struct node *find_held(const struct survey *s)
+{
+    for (const struct node *node = s->nodes; node < s->nodes + s->n; node++)
+        if (node->is_held && (!s->leader || node->level == s->leader->level))
+            return node;
+    return NULL;
+}
+
+/* Scripts search the output for "feature level N", so this line avoids those words. */
+static void print_hold(const struct survey *s)
+{
+    const struct node *held = find_held(s);
+    uint32_t n_nodes = 0, n_upgraded = 0;
+
+    if (!held)
+        return;
+    for (const struct node *node = s->nodes; node < s->nodes + s->n; node++) {
+        n_nodes += !node->is_duplicate;
+        n_upgraded += !node->is_duplicate && node->level_supported >= held->level_supported;
+    }
+    printf("upgrade: held at level %" PRIu64 "; %" PRIu32 " of %" PRIu32 " nodes support level %" PRIu64
+           "; holdfast upgrade finalize ends the hold\n",
+           held->level, n_upgraded, n_nodes, held->level_supported);
+}
+
 static void print_table(const struct survey *s)
 {
     uint32_t n_answering = 0, n_nodes = 0;
@@ -786,6 +817,7 @@ static void print_table(const struct survey *s)
             printf("warning: the wall clock of node %" PRIu64 " is %.1f s %s the others': check its time service\n",
                    s->nodes[i].id, (double)(ms < 0 ? -ms : ms) / 1000, ms < 0 ? "behind" : "ahead of");
     }
+    print_hold(s);
     printf("%" PRIu32 " of %" PRIu32 " nodes answer; ", n_answering, n_nodes);
     if (s->leader)
         printf("node %" PRIu64 " leads; feature level %" PRIu64 ".\n", s->leader->id, s->leader->level);
@@ -846,6 +878,7 @@ static void put_json(struct hf_buf *out, const struct survey *s)
 
     hf_buf_printf(out, "\"leader_id\":%" PRIu64, s->leader ? s->leader->id : 0);
     hf_buf_printf(out, ",\"sql_index_faults\":%" PRIu64, info_number(s, "sql_index_faults"));
+    hf_buf_printf(out, ",\"upgrade_held\":%s", find_held(s) ? "true" : "false");
     hf_json_member(out, "critical_zone", zones.critical, HF_JSON_TOOL);
     hf_json_member(out, "leader_zones", zones.preferred, HF_JSON_TOOL);
     hf_json_member(out, "leader_zones_note", zones.note, HF_JSON_TOOL);
@@ -876,9 +909,9 @@ static void put_json(struct hf_buf *out, const struct survey *s)
             hf_json_member(out, "member_role", node->member_role, HF_JSON_TOOL);
             hf_buf_printf(out,
                           ",\"journal_bytes\":%" PRIu64 ",\"journal_bytes_max\":%" PRIu64 ",\"level\":%" PRIu64
-                          ",\"level_max\":%" PRIu64 ",\"clock_ahead_ms\":%" PRId64,
+                          ",\"level_max\":%" PRIu64 ",\"level_supported\":%" PRIu64 ",\"clock_ahead_ms\":%" PRId64,
                           node->journal_bytes, node->journal_bytes_max, node->level, node->level_max,
-                          node->clock_ahead_ms);
+                          node->level_supported, node->clock_ahead_ms);
             hf_json_member(out, "problem", node->problem, HF_JSON_TOOL);
             hf_json_member(out, "warning", node->warning, HF_JSON_TOOL);
             hf_json_member(out, "archive_error", node->archive_error, HF_JSON_TOOL);
@@ -950,7 +983,7 @@ static struct survey *survey_shard(struct hf_tool *tool, const struct survey *fi
 static int report_shards(struct hf_tool *tool, struct survey *first, struct hf_buf *json)
 {
     struct hf_shard_view view;
-    bool is_healthy = true;
+    bool is_healthy = true, has_held = false, has_finalized = false;
 
     hf_shard_view_sample(&view, tool, first->lister, first->listing);
     first->listing = NULL;
@@ -959,6 +992,8 @@ static int report_shards(struct hf_tool *tool, struct survey *first, struct hf_b
         int code = exit_code_of(s);
 
         is_healthy &= code == HF_TOOL_OK;
+        has_held |= find_held(s) != NULL;
+        has_finalized |= s->leader && s->leader->level > HF_LEVEL_AUTOMATIC && !s->leader->is_held;
         if (json) {
             if (k == 0)
                 put_json(json, s);
@@ -982,6 +1017,8 @@ static int report_shards(struct hf_tool *tool, struct survey *first, struct hf_b
         hf_shard_view_put_cluster(&view, json);
     } else {
         hf_shard_view_print(&view);
+        if (has_held && has_finalized)
+            printf("warning: the upgrade is finalized in only some shards; run holdfast upgrade finalize again\n");
     }
     hf_shard_view_free(&view);
     return is_healthy ? HF_TOOL_OK : HF_TOOL_FAILED;
@@ -1021,7 +1058,7 @@ static void print_help(void)
         "table report state transfers to lagging members, problems that keep a node from serving, what the archive\n"
         "can restore, and damage or divergence, with the log indexes at which the node may have returned wrong\n"
         "results. The exit status is 0 if there is a leader and every member answers without a problem, 3 if no\n"
-        "node answers, and 1 otherwise. Warnings and resolved faults do not affect it.\n\n"
+        "node answers, and 1 otherwise. Warnings, resolved faults and a held upgrade do not affect it.\n\n"
         "With several shards, there is such a table for each, and the exit status covers all of them. A last table\n"
         "has the slots, size, rates and nodes of each shard, and is followed by the idle nodes and current moves.\n\n"
         "%s",

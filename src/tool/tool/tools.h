@@ -111,6 +111,7 @@ int hf_tool_group(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_bench(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_member(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_transfer(struct hf_tool *tool, int argc, char **argv);
+int hf_tool_upgrade(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_rebalance(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_shard(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_backup(struct hf_tool *tool, int argc, char **argv);

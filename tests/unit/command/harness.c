@@ -294,6 +294,7 @@ void harness_open_in(struct harness *h, uint64_t realm)
         .config_set = set_config,
         .check_start = answer_ok,
         .check_status = answer_ok,
+        .finalize = answer_ok,
         .compact_start = answer_ok,
         .compact_status = answer_ok,
         .archive_status = answer_ok,

@@ -195,11 +195,13 @@ static bool on_commit(void *data, struct hf_log_entry *e)
 }
 
 struct hf_node_status *last_status;
+uint32_t unready;
 
 static struct hf_node_status *give_status(void *data)
 {
     (void)data;
     last_status = hf_calloc(1, sizeof *last_status);
+    last_status->unready = unready;
     return last_status;
 }
 

@@ -53,6 +53,7 @@ void answer(uint32_t i);
 void refuse(uint32_t i);
 void carry(void);
 extern struct hf_node_status *last_status;
+extern uint32_t unready; /* in that status */
 void role(enum hf_role r, uint64_t term, uint64_t leader);
 extern const struct hf_operator_ops *begin_ops;
 extern struct hf_rights *begin_rights;

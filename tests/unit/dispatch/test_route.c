@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "command/slot.h"
+#include "command/status.h"
 #include "dispatch/foreign.h"
 #include "route/route.h"
 
@@ -704,6 +705,58 @@ START_TEST(test_replies_of_any_shape_are_merged_or_refused)
 }
 END_TEST
 
+/* A SET that needs the newest level. */
+static struct request *send_newest(const char *line)
+{
+    static struct hf_command row;
+    struct request *r = new_request(line);
+
+    row = *r->req.command;
+    row.level = HF_LEVEL_MAX;
+    r->req.command = &row;
+    r->req.user = hf_rights_find(begin_rights, hf_slice_str("default"));
+    hf_route_submit(route, &r->req);
+    test_env_turn(&te);
+    carry();
+    return r;
+}
+
+/* At the leader, at a follower, and through another shard. */
+START_TEST(test_r803_a_held_command_fails_at_once)
+{
+    const char *line = _i == 2 ? "set a 1" : "set b 1";
+    struct request *r;
+
+    open_shards(SPLIT);
+    (void)warm_up();
+    if (_i == 1)
+        role(HF_ROLE_FOLLOWER, 2, 2);
+    state.level = mesh.shard.level = HF_LEVEL_AUTOMATIC;
+    consensus.members_level = HF_LEVEL_MAX;
+    r = send_newest(line);
+    ck_assert_msg(strstr(r->reply, "holdfast upgrade finalize") != NULL, "%d: %s", r->calls, r->reply);
+    ck_assert_int_eq(r->req.outcome, HF_OUTCOME_NEEDS_LEVEL);
+    check_prefix(r, "ERR the command was not executed: it needs feature level ");
+    ck_assert_uint_eq(n_arrived, 0);
+
+    unready = HF_UNREADY_BEHIND; /* the end of the hold may be among the entries that this node lacks */
+    r = send_newest(line);
+    pass(100);
+    ck_assert_int_eq(r->calls, 0);
+    unready = 0;
+    state.level = mesh.shard.level = HF_LEVEL_MAX;
+    pass(100);
+    carry();
+    ck_assert_uint_eq(n_arrived, _i != 0);
+    if (_i != 0)
+        answer(0);
+    carry();
+    ck_assert_int_eq(r->req.outcome, HF_OUTCOME_REPLIED);
+    check_prefix(r, "");
+    close_shards();
+}
+END_TEST
+
 TCase *route_case(void)
 {
     TCase *tc = tcase_create("route");
@@ -728,5 +781,6 @@ TCase *route_case(void)
     tcase_add_test(tc, test_a_partial_flush_is_unknown);
     tcase_add_test(tc, test_parts_outlive_their_route);
     tcase_add_test(tc, test_replies_of_any_shape_are_merged_or_refused);
+    tcase_add_loop_test(tc, test_r803_a_held_command_fails_at_once, 0, 3);
     return tc;
 }

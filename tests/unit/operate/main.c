@@ -399,7 +399,7 @@ static uint32_t replicated_value(void *data, struct hf_slice name, struct hf_sli
     ck_assert_ptr_eq(data, sets);
     ck_assert_uint_gt(name.len, 0);
     hf_buf_put(out, is_secret ? (const void *)"digest" : value.ptr, is_secret ? 6 : value.len);
-    return is_secret ? 4 : 2;
+    return is_secret ? 4 : hf_slice_is(value, "newest") ? HF_LEVEL_MAX : 2;
 }
 
 static unsigned n_ready;
@@ -1172,9 +1172,9 @@ START_TEST(test_r207_a_new_leader_applies_a_split_before_it_raises_the_level)
     applied_index = 20;
     test_env_pass(&te, 3000);
     ck_assert_uint_eq(n_proposed, 0);
-    map->shards[1].level = HF_LEVEL_MAX;
+    map->shards[1].level = HF_LEVEL_AUTOMATIC;
     test_env_pass(&te, 3000);
-    ck_assert_uint_eq(proposed_level, HF_LEVEL_MAX);
+    ck_assert_uint_eq(proposed_level, HF_LEVEL_AUTOMATIC);
     end_proposal(HF_FATE_UNKNOWN);
     end();
     hf_free(map);
@@ -1202,6 +1202,130 @@ START_TEST(test_level_waits_for_all_members_and_never_passes_ours)
     hf_operator_on_role(o, 0);
     test_env_pass(&te, 3000);
     ck_assert_uint_eq(n_proposed, 1);
+    end();
+}
+END_TEST
+
+/* ---- the hold of an upgrade ---------------------------------------------------------------------------- */
+
+static void lead_upgraded_members(uint32_t level)
+{
+    begin();
+    state.level = level;
+    consensus.members_level = HF_LEVEL_MAX;
+    hf_operator_on_role(o, 1);
+}
+
+static void finalize(const char *prefix)
+{
+    ops->finalize(ops->data, fresh(&rq[0]));
+    done(&rq[0], prefix);
+}
+
+START_TEST(test_r800_an_upgraded_cluster_stays_at_the_automatic_level)
+{
+    lead_upgraded_members(HF_LEVEL_SHARDS);
+    finalize("TRYAGAIN the feature level is still rising");
+    test_env_pass(&te, 1000);
+    ck_assert_uint_eq(proposed_level, HF_LEVEL_AUTOMATIC);
+    state.level = HF_LEVEL_AUTOMATIC;
+    end_proposal(HF_FATE_APPLIED);
+    test_env_pass(&te, 60000);
+    ck_assert_uint_eq(n_proposed, 1);
+    end();
+}
+END_TEST
+
+START_TEST(test_r801_a_leader_that_replays_its_log_is_not_a_new_cluster)
+{
+    lead_upgraded_members(1);
+    consensus.own_term_index = 100;
+    applied_index = 2;
+    test_env_pass(&te, 3000);
+    ck_assert_uint_eq(n_proposed, 0);
+    applied_index = 99; /* none of these entries has raised the level */
+    test_env_pass(&te, 1000);
+    ck_assert_uint_eq(proposed_level, HF_LEVEL_MAX);
+    end_proposal(HF_FATE_UNKNOWN);
+    end();
+}
+END_TEST
+
+START_TEST(test_r802_finalize_needs_every_member_and_has_no_later_effect)
+{
+    lead_upgraded_members(HF_LEVEL_AUTOMATIC);
+    consensus.members_level = 0;
+    finalize("ERR a member of this shard is down or runs an earlier release");
+    consensus.members_level = HF_LEVEL_AUTOMATIC;
+    finalize("ERR a member of this shard is down or runs an earlier release");
+    consensus.members_level = HF_LEVEL_MAX;
+    propose_rc = HF_E_BUSY;
+    finalize("TRYAGAIN the leader is busy");
+    propose_rc = 0;
+    hf_operator_on_role(o, 0);
+    finalize("TRYAGAIN this node does not lead");
+    hf_operator_on_role(o, 2);
+    test_env_pass(&te, 5000);
+    ck_assert_uint_eq(n_proposed, 0);
+    end();
+}
+END_TEST
+
+START_TEST(test_finalize_reports_the_fate_of_its_entry)
+{
+    static const struct {
+        enum hf_fate fate;
+        const char *reply; /* an integer has no text */
+    } fates[] = {{HF_FATE_REFUSED, "TRYAGAIN"}, {HF_FATE_UNKNOWN, "UNKNOWN"}, {HF_FATE_APPLIED, ""}};
+
+    lead_upgraded_members(HF_LEVEL_AUTOMATIC);
+    for (unsigned i = 0; i < sizeof fates / sizeof fates[0]; i++) {
+        ops->finalize(ops->data, fresh(&rq[1]));
+        ck_assert_int_eq(rq[1].calls, 0);
+        ck_assert_uint_eq(proposed_level, HF_LEVEL_MAX);
+        finalize("TRYAGAIN the feature level is still rising");
+        end_proposal(fates[i].fate);
+        ck_assert((*rq[1].text == 0) == (fates[i].fate == HF_FATE_APPLIED));
+        done(&rq[1], fates[i].reply);
+    }
+    state.level = HF_LEVEL_MAX;
+    hf_operator_on_role(o, 0);
+    ops->finalize(ops->data, fresh(&rq[1]));
+    ck_assert_int_eq(hf_reply_first_tag(hf_buf_slice(&rq[1].op.reply.buf)), HF_REPLY_INT);
+    ck_assert_uint_eq(n_proposed, 3);
+    end();
+}
+END_TEST
+
+START_TEST(test_r207_shard_0_is_finalized_last)
+{
+    struct hf_map *map = hf_calloc(1, sizeof *map + 3 * sizeof map->shards[0]);
+
+    lead_upgraded_members(HF_LEVEL_AUTOMATIC);
+    map->n_shards = 2;
+    map->shards[1].level = HF_LEVEL_AUTOMATIC;
+    state.map = map;
+    finalize("TRYAGAIN shard 0 is finalized last");
+    map->shards[1].level = HF_LEVEL_MAX;
+    test_env_pass(&te, 5000);
+    ck_assert_uint_eq(n_proposed, 0); /* it does not follow the other shard */
+    ops->finalize(ops->data, fresh(&rq[0]));
+    ck_assert_uint_eq(proposed_level, HF_LEVEL_MAX);
+    end_proposal(HF_FATE_APPLIED);
+    end();
+    hf_free(map);
+}
+END_TEST
+
+START_TEST(test_r803_a_held_setting_names_finalize)
+{
+    const struct hf_slice name = hf_slice_str("cluster-a"), value = hf_slice_str("newest");
+
+    lead_upgraded_members(HF_LEVEL_AUTOMATIC);
+    ops->config_set(ops->data, fresh(&rq[0]), &name, &value, 1);
+    ck_assert_ptr_nonnull(strstr(rq[0].text, "holdfast upgrade finalize"));
+    done(&rq[0], "ERR CONFIG SET failed");
+    ck_assert_uint_eq(the_lane.n, 0);
     end();
 }
 END_TEST
@@ -1240,6 +1364,12 @@ int main(void)
     tcase_add_test(t, test_r207_shard_0_keeps_the_level_of_a_shard_that_is_not_upgraded);
     tcase_add_test(t, test_r207_a_new_leader_applies_a_split_before_it_raises_the_level);
     tcase_add_test(t, test_level_waits_for_all_members_and_never_passes_ours);
+    tcase_add_test(t, test_r800_an_upgraded_cluster_stays_at_the_automatic_level);
+    tcase_add_test(t, test_r801_a_leader_that_replays_its_log_is_not_a_new_cluster);
+    tcase_add_test(t, test_r802_finalize_needs_every_member_and_has_no_later_effect);
+    tcase_add_test(t, test_finalize_reports_the_fate_of_its_entry);
+    tcase_add_test(t, test_r207_shard_0_is_finalized_last);
+    tcase_add_test(t, test_r803_a_held_setting_names_finalize);
     suite_add_tcase(s, t);
     runner = srunner_create(s);
     srunner_run_all(runner, CK_ENV);

@@ -242,8 +242,7 @@ enum hf_role hf_consensus_role(const struct hf_consensus *c)
 
 uint64_t hf_consensus_own_term_index(const struct hf_consensus *c)
 {
-    (void)c;
-    return 0;
+    return c->own_term_index;
 }
 
 uint64_t hf_consensus_term(const struct hf_consensus *c)

@@ -39,7 +39,7 @@ struct hf_consensus {
     int submit_rc; /* if not 0, the result of submit */
     int64_t offset_ms;
     struct hf_log_entry *log[TEST_LOG_MAX]; /* by index, from 1 */
-    uint64_t last_index, delivered_index;
+    uint64_t last_index, delivered_index, own_term_index;
     uint64_t commit_index; /* may be ahead of delivered_index during a pause */
     uint32_t submits, resumes, n_clocks_told;
     uint32_t pause_us; /* between entries */

@@ -1,6 +1,6 @@
 /* The problems of all shards that HF.SHARD LIST does not report: those in HF.SPACE and in the INFO of each member. */
 import { cluster } from './cluster.js';
-import { leader_problems, node_problems } from './nodes.js';
+import { leader_problems, node_problems, upgrade_problems } from './nodes.js';
 import { error_of, info } from './reply.js';
 import { permitted, run } from './server.js';
 import { lost_triggers, space_refusals } from './space.js';
@@ -75,6 +75,7 @@ export async function examine(shards) {
         ],
         reports.some(is_paused) && ['bad', 'Commands are waiting for the end of CLIENT PAUSE.'],
         ...reports.flatMap((report) => report.problems),
+        ...upgrade_problems(reports.flatMap((report) => [...report.infos.values()])),
         ...lost_triggers(space).map((text) => ['warn', text]),
         error_of(space) && ['warn', `The limits on space were not checked: ${error_of(space)}`],
         allowed.size < 2 && ['warn', 'Some problems appear only with the permissions +info, +hf.node and +hf.space.'],

@@ -48,6 +48,19 @@ export function node_problems(name, told, infos) {
     return found;
 }
 
+/* `infos` has the INFO of any nodes. Those of the previous release do not report the hold. */
+export function upgrade_problems(infos) {
+    const held = infos.find((info) => info.upgrade_held === '1');
+
+    if (!held) return [];
+    const text = infos.some((info) => Number(info.feature_level) > Number(held.feature_level))
+        ? 'The upgrade is finalized on only some nodes. If that remains so, run holdfast upgrade finalize again.'
+        : `The upgrade is held at feature level ${held.feature_level}, so nodes can return to the previous release. ` +
+          `To enable level ${held.feature_level_supported}, upgrade all nodes and run holdfast upgrade finalize.`;
+
+    return [['warn', text]];
+}
+
 export function leader_problems(leading) {
     const found = [];
 

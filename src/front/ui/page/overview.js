@@ -4,7 +4,7 @@ import { at, cluster, learn, members, name_of, reachable } from './cluster.js';
 import { h, show, table } from './dom.js';
 import { History } from './history.js';
 import { is_sharded, list_shards, listing, shard_problems } from './listing.js';
-import { info_columns, leader_problems, node_problems } from './nodes.js';
+import { info_columns, leader_problems, node_problems, upgrade_problems } from './nodes.js';
 import { error_of, parts as parts_of } from './reply.js';
 import { run } from './server.js';
 import { lost_triggers, space_refusals, space_table } from './space.js';
@@ -73,7 +73,7 @@ function problems() {
     if (is_sharded()) found.push(...shard_problems(cluster.here.shard));
     found.push(...space_refusals(space).map(({ text }) => ['bad', text]));
     found.push(...lost_triggers(space).map((text) => ['warn', text]));
-    found.push(...leader_problems(leading_info()));
+    found.push(...leader_problems(leading_info()), ...upgrade_problems([...infos.values()]));
     return found;
 }
 

@@ -1,0 +1,275 @@
+/* upgrade.c: `holdfast upgrade finalize`, which ends the hold of an upgrade in all shards. It keeps no record: each
+ * step follows from a new listing, so a repeated command continues where an interrupted one has ended. */
+#include "base/crashpoint.h"
+#include "base/json.h"
+#include "base/mem.h"
+#include "entry/entry.h"
+#include "tool/client.h"
+#include "tool/options.h"
+#include "tool/shards.h"
+#include "tool/times.h"
+
+#include <inttypes.h>
+
+#define FINALIZE "HF.UPGRADE FINALIZE"
+
+struct upgrade {
+    struct hf_tool *tool;
+    struct hf_listing *listing;
+    uint32_t level;       /* to which it raises the shards */
+    bool has_begun;       /* a shard has that level */
+    bool is_uncertain;    /* a request without a reply may have raised one */
+    char restore_at[128]; /* the option of `holdfast restore` for the last moment before; "" = none */
+};
+
+static void print_help(void)
+{
+    printf("usage: holdfast upgrade finalize [--yes] [options]\n\n"
+           "Ends the hold of an upgrade, and enables the features of the new release. Until then, the cluster keeps\n"
+           "its feature level, and each node can return to the previous release with all its data. Afterwards that\n"
+           "release refuses the data directories, and all later backups, exports and moments of the archive.\n\n"
+           "Every member of every shard must be running the new release. If there is an archive, the command first\n"
+           "completes it, and prints the last moment that the previous release can restore. After a failure or an\n"
+           "interruption, run it again. A new cluster does not need it.\n\n"
+           "      --yes                   do not ask for confirmation\n\n"
+           "%s",
+           hf_tool_options_help);
+}
+
+static bool is_member(const struct hf_listed_node *n)
+{
+    return n->role != HF_LISTED_IDLE && n->role != HF_LISTED_ASSIGNED;
+}
+
+/* Returns the last shard that is still held, or HF_SHARD_NONE. Shard 0 is thus raised after all others (R207). */
+static uint32_t next_shard(const struct upgrade *u)
+{
+    for (uint32_t k = u->listing->n_shards; k-- > 0;)
+        if (u->listing->shards[k].level < u->level)
+            return k;
+    return HF_SHARD_NONE;
+}
+
+/* Replaces the listing. Returns the exit code, and has printed any error. */
+static int list(struct upgrade *u)
+{
+    struct hf_tool_request r = {0};
+    struct hf_listing *l;
+    int code;
+
+    hf_tool_add(&r, WORDS(W("HF.SHARD"), W("LIST")));
+    (void)hf_tool_send(u->tool, &r, HF_TOOL_ALWAYS);
+    l = hf_listing_parse(r.replies[0]);
+    code = l ? HF_TOOL_OK : r.exit == HF_TOOL_NO_SERVER ? r.exit : HF_TOOL_FAILED;
+    if (!l && (r.replies[0] || *u->tool->client.why))
+        hf_tool_error("cannot list the members: %s",
+                      hf_tool_is_error(r.replies[0], NULL) ? r.replies[0]->str : u->tool->client.why);
+    hf_tool_request_free(&r);
+    if (!l)
+        return code;
+    hf_free(u->listing);
+    u->listing = l;
+    for (uint32_t i = 0; i < l->n_nodes; i++) /* the cluster may be newer than this tool */
+        if (is_member(&l->nodes[i]) && l->nodes[i].level > u->level)
+            u->level = l->nodes[i].level;
+    for (uint32_t k = 0; k < l->n_shards; k++)
+        u->has_begun |= l->shards[k].level >= u->level;
+    return code;
+}
+
+/* A leader checks only its own shard. Without this check, one old node would leave the cluster half finalized. */
+static bool are_all_upgraded(const struct upgrade *u)
+{
+    const struct hf_listing *l = u->listing;
+    bool is_ok = true;
+
+    for (uint32_t k = 0; k < l->n_shards; k++)
+        if (!*l->shards[k].leader)
+            is_ok = hf_tool_fail(false, "shard %" PRIu32 " has no leader", k);
+    for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++) {
+        if (!is_member(n) && n->level != 0 && n->level < u->level)
+            hf_tool_error("warning: the idle node %s cannot join a shard until it is upgraded", n->name);
+        if (!is_member(n) || !*l->shards[n->shard].leader)
+            continue;
+        if (!n->is_connected || n->level == 0)
+            is_ok = hf_tool_fail(false, "node %s is down: start it, or remove it", n->name);
+        else if (n->level < u->level)
+            is_ok = hf_tool_fail(false, "node %s runs an earlier release: upgrade it", n->name);
+    }
+    return is_ok;
+}
+
+/* Returns the reply, or NULL. Either way, tool->client.why describes a failure. */
+static redisReply *ask(struct upgrade *u, const struct hf_listed_node *node, const char *command, bool *is_sent)
+{
+    char *why = u->tool->client.why;
+    size_t size = sizeof u->tool->client.why;
+    redisContext *link = node ? hf_tool_connect_member(u->tool, node->address, why, size) : NULL;
+    redisReply *reply = NULL;
+
+    *is_sent = link != NULL;
+    if (!node)
+        snprintf(why, size, "a shard has no leader");
+    if (!link)
+        return NULL;
+    redisSetTimeout(link, (struct timeval){.tv_sec = (time_t)(u->tool->timeout_ms / 1000 + 1)});
+    reply = redisCommand(link, command);
+    if (!reply || hf_tool_is_error(reply, NULL))
+        snprintf(why, size, "node %s: %s", node->name, reply ? reply->str : hf_tool_trouble(link));
+    redisFree(link);
+    return reply;
+}
+
+static redisReply *ask_archive(struct upgrade *u, const char *command)
+{
+    bool is_sent;
+    redisReply *reply = ask(u, hf_listing_contact(u->listing, 0, NULL), command, &is_sent);
+
+    if (reply && !hf_tool_is_error(reply, NULL))
+        return reply;
+    hf_tool_error("%s failed: %s", command, u->tool->client.why);
+    freeReplyObject(reply);
+    return NULL;
+}
+
+/* The previous release cannot replay the log beyond the entry that raises the level. */
+static bool complete_archive(struct upgrade *u)
+{
+    redisReply *status = ask_archive(u, "HF.ARCHIVE STATUS"), *index;
+    bool has_none = status && !*hf_tool_text(status, "archive");
+    char when[HF_TIME_SIZE];
+
+    index = status && !has_none ? ask_archive(u, "HF.ARCHIVE SYNC") : NULL;
+    freeReplyObject(status);
+    status = index ? ask_archive(u, "HF.ARCHIVE STATUS") : NULL;
+    if (status) {
+        hf_time_format((int64_t)hf_tool_uint(status, "newest-ms"), when);
+        if (hf_tool_uint(status, "newest-index") == 0)
+            hf_tool_error("the archive can restore nothing yet; wait for its first base");
+        else if (u->listing->n_shards > 1)
+            snprintf(u->restore_at, sizeof u->restore_at, "--at %s", when);
+        else /* entries can share a time */
+            snprintf(u->restore_at, sizeof u->restore_at, "--index %" PRIu64, hf_tool_uint(status, "newest-index"));
+    }
+    if (*u->restore_at && u->tool->style != HF_TOOL_JSON) {
+        printf("The previous release can restore the archive up to %s: holdfast restore %s\n", when, u->restore_at);
+        fflush(stdout); /* a repeated command no longer knows it */
+    }
+    freeReplyObject(status);
+    freeReplyObject(index);
+    return has_none || *u->restore_at;
+}
+
+/* Returns the exit code. A failover or a split meanwhile appears in the next listing. */
+static int raise_shards(struct upgrade *u)
+{
+    struct hf_tool_outage outage = {0};
+    int code = HF_TOOL_OK;
+
+    for (uint32_t k; code == HF_TOOL_OK && (k = next_shard(u)) != HF_SHARD_NONE;) {
+        bool is_sent;
+        redisReply *reply = ask(u, hf_listing_contact(u->listing, k, NULL), FINALIZE, &is_sent);
+        bool is_error = hf_tool_is_error(reply, NULL);
+
+        u->is_uncertain |= (is_sent && !reply) || hf_tool_is_error(reply, "UNKNOWN");
+        if (reply && !is_error && reply->integer >= u->level) {
+            u->has_begun = true;
+            outage = (struct hf_tool_outage){0};
+            hf_crash_point("finalize-shard-raised");
+        } else if ((reply && !(is_error && hf_reach_is_transient(reply->str))) || !hf_tool_pause(u->tool, &outage)) {
+            code = hf_tool_fail(HF_TOOL_FAILED, "%s", is_error || !reply ? u->tool->client.why : "unexpected reply");
+        }
+        freeReplyObject(reply);
+        if (code == HF_TOOL_OK)
+            code = list(u);
+    }
+    return code;
+}
+
+/* A node refuses the new features until it has applied the entry itself. One that is down applies it before it serves
+ * again. */
+static void wait_for_members(struct upgrade *u)
+{
+    for (const struct hf_listed_node *n = u->listing->nodes; n < u->listing->nodes + u->listing->n_nodes; n++) {
+        struct hf_tool_outage outage = {0};
+
+        for (bool is_behind = is_member(n) && n->is_connected, is_sent; is_behind;) {
+            redisReply *reply = ask(u, n, FINALIZE, &is_sent);
+
+            is_behind = hf_tool_is_error(reply, "TRYAGAIN");
+            freeReplyObject(reply);
+            if (is_behind && !hf_tool_pause(u->tool, &outage))
+                is_behind = hf_tool_fail(false, "warning: node %s has not applied the new level yet", n->name);
+        }
+    }
+}
+
+static int fail(const struct upgrade *u, int code)
+{
+    if (u->has_begun)
+        hf_tool_error("the upgrade may be finalized in only some shards; run the command again");
+    else if (u->is_uncertain)
+        return hf_tool_fail(HF_TOOL_NO_ANSWER, "the upgrade may have been finalized; run the command again");
+    else
+        hf_tool_error("the upgrade was not finalized");
+    return u->has_begun ? HF_TOOL_FAILED : code;
+}
+
+static void print_result(const struct upgrade *u, bool was_held)
+{
+    struct hf_buf out = {0};
+
+    if (u->tool->style == HF_TOOL_JSON) {
+        hf_buf_printf(&out, "{\"level\":%" PRIu32 ",\"was_held\":%s", u->level, was_held ? "true" : "false");
+        hf_json_member(&out, "restore_options", u->restore_at, HF_JSON_TOOL);
+        hf_buf_put_u8(&out, '}');
+    } else {
+        hf_buf_printf(&out, "%s; the cluster has feature level %" PRIu32 ".",
+                      was_held ? "The upgrade is finalized" : "No upgrade is held", u->level);
+    }
+    printf("%.*s\n", (int)out.len, (const char *)out.data);
+    hf_buf_free(&out);
+}
+
+static int finalize(struct upgrade *u, bool is_sure)
+{
+    int code = list(u);
+    bool is_held = code == HF_TOOL_OK && next_shard(u) != HF_SHARD_NONE;
+
+    if (code != HF_TOOL_OK)
+        return code;
+    if (is_held) {
+        if (!are_all_upgraded(u) ||
+            (!is_sure &&
+             !hf_tool_confirm("Afterwards, no node can return to the previous release. Type yes:", "yes")) ||
+            (!u->has_begun && !complete_archive(u)))
+            return fail(u, HF_TOOL_FAILED);
+        hf_crash_point("finalize-checked");
+        code = raise_shards(u);
+    }
+    if (code != HF_TOOL_OK)
+        return fail(u, code);
+    wait_for_members(u);
+    print_result(u, is_held);
+    return HF_TOOL_OK;
+}
+
+int hf_tool_upgrade(struct hf_tool *tool, int argc, char **argv)
+{
+    struct upgrade u = {.tool = tool, .level = HF_LEVEL_MAX};
+    bool is_sure = false;
+    const struct hf_option options[] = {{"--yes", .flag = &is_sure}, {0}};
+    const char *action = NULL;
+    int code;
+
+    if (!hf_options_parse(tool, options, argc, argv, print_help, &action, 1, &code))
+        return code;
+    if (!action || strcmp(action, "finalize") != 0)
+        return hf_tool_fail(HF_TOOL_USAGE, "usage: holdfast upgrade finalize [--yes] (try --help)");
+    if (!hf_tool_default_server(tool))
+        return HF_TOOL_USAGE;
+    tool->client.is_quiet = true; /* shard 0 normally waits for the reports of the others, which is no outage */
+    code = finalize(&u, is_sure);
+    hf_free(u.listing);
+    return code;
+}
