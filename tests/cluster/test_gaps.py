@@ -271,6 +271,17 @@ def test_chosen_gaps_and_counting_across_them():
         assert "must exceed" in tool(*restore, 5)[2]
 
 
+def test_unused_gaps_add_up():
+    """R452"""
+    with Cluster(1) as c:
+        node = c.leader()
+        produce(node, "t", "ab")
+        for gap in 100, 10:
+            restores.backup(c)("--offset-gap", gap)
+        node.call("HF.TOPIC", "ALTER", "t", "PARTITIONS", 2)
+        assert [produce(node, "t", "c", i) for i in (0, 1)] == [112, 110]
+
+
 def test_a_chosen_gap_with_shards():
     with Machines(1, shards=2) as c:
         node = c.machines[0]

@@ -395,6 +395,7 @@ def test_a_move_keeps_the_topics_that_it_has_opened():
     with following(*args, *everything) as follower:
         assert "topic o.first: this move has already opened it" in follower.text()
     with following(*args, *everything, "--replace") as follower:
+        assert ranges(target, "o.first") == [(0, 2)]
         append(source, "o.late", "forgotten producer")
         assert "topic o.late: the source has changed since" in move(*args, "--cut-over", *everything, code=1)
         move(*args, "--cut-over", *everything, "--exclude-topic", "o.late")

@@ -98,6 +98,22 @@ def test_metadata_shows_only_what_the_user_may_see():
         assert stranger.is_closed()
 
 
+def test_a_lagging_node_lists_the_new_topic_of_a_confined_user():
+    """R639. The node finds the request and the entry together, and needs a sync before it can apply the entry."""
+    with Cluster(3).with_kafka() as c:
+        c.prevent_elections()
+        leader, node = c.leader(), c.followers()[0]
+        leader.call("ACL", "SETUSER", "default", "resetkeys", "~topic:own*")
+        kafka = Kafka(node.kafka_port)
+        for n in range(5):
+            assert len(kafka.metadata()[2]) == n
+            node.pause()
+            leader.call("HF.TOPIC", "CREATE", f"own{n}")
+            kafka.send(METADATA, 4, "{s}?", (None, False))
+            node.resume()
+            assert len(kafka.receive(LAYOUTS[METADATA, 4][2])[-1]) == n + 1
+
+
 def test_an_invalid_request_closes_only_its_connection():
     invalid = [frame(b""), frame(b"\0\3\0"), struct.pack(">i", -1), struct.pack(">i", 100 * MIB + 1),
                b"*1\r\n$4\r\nPING\r\n", b"GET / HTTP/1.1\r\n\r\n", request(4, 0, 1, b""),

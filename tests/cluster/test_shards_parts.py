@@ -166,21 +166,21 @@ def test_evicted_scripts():
 def test_use_renews_a_session():
     rules = [f"~{tag}*" for tag in TAGS] + ["+hf.session|open", "+hf.once", "+incr"]
     owner, stranger, admin = connect(1, *rules), connect(1, *rules), connect(0)
-    *used, idle = (owner.call("HF.SESSION", "OPEN", 16000) for _ in range(4))
+    *used, refused, idle = (owner.call("HF.SESSION", "OPEN", 16000) for _ in range(5))
 
-    def is_renewed(session):
+    def is_renewed(session, margin_ms=1500):  # normally this takes a second renewal
         """`idle` was opened last and is read first, so without a renewal it has more time left."""
         return admin.call("HF.SESSION", "INFO", idle)[5] < admin.call("HF.SESSION", "INFO", session)[5] - margin_ms
 
     def use():
         for session, tag in zip(used, TAGS):
-            for foreign in (idle, session):
+            for foreign in (refused, session):
                 assert outcome(stranger, "HF.ONCE", foreign, 1, "INCR", tag + "once").startswith("NOPERM")
             assert owner.call("HF.ONCE", session, 1, "INCR", tag + "once") == 1
         return all(map(is_renewed, used))
 
-    margin_ms = 1500  # normally this takes a second renewal
     wait_for("the renewals", use, every=0.2)
+    assert not is_renewed(refused, 0), "R543"
 
 
 def test_pipelined_renewals_share_entries():

@@ -27,7 +27,7 @@ static struct hf_definition get(void *data, struct hf_slice name)
     return (struct hf_definition){0};
 }
 
-static struct hf_placed place(const char *line, uint64_t seed)
+static struct hf_placed place_with(const char *line, uint64_t seed, enum hf_untagged untagged)
 {
     struct hf_slice words[24];
     struct hf_args args = {words, 0};
@@ -41,8 +41,12 @@ static struct hf_placed place(const char *line, uint64_t seed)
     if (row == NULL)
         row = hf_command_resolve(&args, &(struct hf_reply){.discard = true});
     ck_assert_msg(row != NULL && hf_command_slot(row, &args, HF_UNTAGGED_SPREAD) == HF_SLOT_TOPICS, "%s", line);
-    return hf_command_place(row, &args, &(struct hf_definitions){NULL, get}, (struct hf_choice){NONE, seed},
-                            HF_UNTAGGED_SPREAD);
+    return hf_command_place(row, &args, &(struct hf_definitions){NULL, get}, (struct hf_choice){NONE, seed}, untagged);
+}
+
+static struct hf_placed place(const char *line, uint64_t seed)
+{
+    return place_with(line, seed, HF_UNTAGGED_SPREAD);
 }
 
 static const struct {
@@ -96,6 +100,7 @@ START_TEST(test_a_claim_changes_with_what_determines_slots)
     define_topics();
     spread = place("hf.fetch a 0 0", 1).claim;
     tagged = place("hf.fetch t 0 0", 1).claim;
+    ck_assert_uint_ne(place_with("hf.fetch t 0 0", 1, HF_UNTAGGED_TOGETHER).claim, tagged); /* R511 */
     topics[0].n_partitions++;
     topics[2].n_partitions++;
     ck_assert_uint_ne(place("hf.fetch a 0 0", 1).claim, spread);

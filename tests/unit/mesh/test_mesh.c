@@ -41,6 +41,7 @@ static struct {
     uint64_t awaited; /* the member that has unanswered commands */
     uint32_t n_commands, n_published;
     uint32_t n_records, n_gaps;
+    uint64_t requested_after; /* by the last request for a feed */
     struct hf_call_spec call; /* the last one */
 } w;
 
@@ -262,9 +263,10 @@ void hf_link_close(struct hf_link *link)
     link->is_closed = true;
 }
 
-int hf_link_send(struct hf_link *link, uint8_t type, bool urgent UNUSED, const struct hf_slice *parts UNUSED,
-                 size_t n UNUSED)
+int hf_link_send(struct hf_link *link, uint8_t type, bool urgent UNUSED, const struct hf_slice *parts, size_t n UNUSED)
 {
+    if (type == MESSAGE_FOLLOW)
+        w.requested_after = hf_load_u64(parts[0].ptr + 8);
     link->n_sent[type]++;
     return 0;
 }
@@ -470,6 +472,18 @@ START_TEST(only_the_current_incarnation_gets_commands)
 }
 END_TEST
 
+/* R487. The other side has refused this node's hello, so the link never comes up. */
+START_TEST(a_hello_alone_displaces_no_shard)
+{
+    struct hf_link remnant = {.hello = hello_of(1, 1, 2, 2)};
+    char why[256];
+
+    report(2, 2, 4);
+    ck_assert(w.events.on_hello(w.events.data, &remnant, why, sizeof why));
+    ck_assert(!w.dials[2].link.is_closed && hf_mesh_reaches_leader(w.mesh, 1));
+}
+END_TEST
+
 static void offer_map(struct hf_link *link, uint64_t version)
 {
     struct hf_buf bytes = {0};
@@ -553,29 +567,62 @@ static void on_confirmed(void *data UNUSED, uint32_t shard UNUSED, unsigned miss
 }
 
 /* Answers a request with one record, followed by a truncated one. */
-static void feed(uint64_t member, uint64_t number)
+static void feed_with(uint64_t member, uint64_t number, uint8_t flags)
 {
     struct hf_buf bytes = {0};
 
     hf_buf_put_u64(&bytes, number);
     hf_buf_put_u64(&bytes, 100);
-    hf_buf_put_u8(&bytes, 0);
+    hf_buf_put_u8(&bytes, flags);
     hf_buf_put_u8(&bytes, HF_FEED_REPORTERS);
     hf_buf_put_u8(&bytes, HF_FEED_KEY);
     receive(&w.dials[member].link, MESSAGE_FEED, &bytes);
 }
 
-static void follow(uint64_t leader)
+static void feed(uint64_t member, uint64_t number)
+{
+    feed_with(member, number, 0);
+}
+
+static void request_feed(uint64_t leader)
 {
     static const struct hf_follower follower = {NULL, on_records, on_confirmed};
 
     report(leader, leader, 4);
     hf_mesh_follow(w.mesh, &follower, HF_FEED_KEYS);
     ck_assert(hf_mesh_awaits_feeds(w.mesh));
+}
+
+static void follow(uint64_t leader)
+{
+    request_feed(leader);
     feed(leader, w.mesh->following.number);
     ck_assert(!hf_mesh_awaits_feeds(w.mesh));
     ck_assert_uint_eq(w.n_records, 1);
 }
+
+/* R521 */
+START_TEST(a_confirmation_after_the_reply_is_a_gap)
+{
+    request_feed(2);
+    pass(HF_FOLLOW_HOLD_MS);
+    ck_assert(!hf_mesh_awaits_feeds(w.mesh));
+    feed(2, w.mesh->following.number);
+    ck_assert_uint_eq(w.n_gaps, 1);
+}
+END_TEST
+
+/* R520 */
+START_TEST(a_feed_resumes_at_its_last_index_or_has_a_gap)
+{
+    follow(2);
+    report(2, 2, 5);
+    hf_follow_update(w.mesh);
+    ck_assert_uint_eq(w.requested_after, 100);
+    feed_with(2, w.mesh->following.number, FEED_GAP);
+    ck_assert_uint_eq(w.n_gaps, 1);
+}
+END_TEST
 
 START_TEST(a_feed_continues_only_in_its_incarnation)
 {
@@ -826,8 +873,11 @@ int main(void)
     tcase_add_test(t, one_idle_link_remains);
     tcase_add_test(t, a_frozen_leader_is_left);
     tcase_add_test(t, only_the_current_incarnation_gets_commands);
+    tcase_add_test(t, a_hello_alone_displaces_no_shard);
     tcase_add_test(t, a_newer_map_is_requested_from_one_node_at_a_time);
     tcase_add_test(t, a_repeated_message_is_dropped);
+    tcase_add_test(t, a_confirmation_after_the_reply_is_a_gap);
+    tcase_add_test(t, a_feed_resumes_at_its_last_index_or_has_a_gap);
     tcase_add_test(t, a_feed_continues_only_in_its_incarnation);
     tcase_add_loop_test(t, a_realm_continues_only_from_its_fork, 0, 3);
     tcase_add_test(t, a_recovery_is_a_gap_for_a_realm);

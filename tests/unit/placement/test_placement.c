@@ -265,6 +265,18 @@ START_TEST(a_bad_split_changes_nothing)
 }
 END_TEST
 
+/* R510 */
+START_TEST(untagged_keys_and_the_tag_default_stay_together)
+{
+    join(3, 3);
+    ck_assert_str_eq(about_child(HF_OP_SHARD_UNTAGGED, 3, "TOGETHER"), "OK");
+    assert_has(about_child(HF_OP_SHARD_SPLIT, 3, "4096-8191"), "stays with the untagged keys");
+    ck_assert_str_eq(about_child(HF_OP_SHARD_SPLIT, 3, UPPER), "1");
+    assert_has(about_child(HF_OP_SHARD_UNTAGGED, 3, "SPREAD"), "cannot change");
+    ck_assert_int_eq(load_map()->untagged, HF_UNTAGGED_TOGETHER);
+}
+END_TEST
+
 /* The learner has lost its disk since the split was planned, and has joined again under its name. */
 START_TEST(a_split_names_the_stores_of_its_learners)
 {
@@ -449,6 +461,7 @@ int main(void)
     tcase_add_checked_fixture(t, setup, teardown);
     tcase_add_test(t, the_first_decision_is_final);
     tcase_add_test(t, a_bad_split_changes_nothing);
+    tcase_add_test(t, untagged_keys_and_the_tag_default_stay_together);
     tcase_add_test(t, a_split_names_the_stores_of_its_learners);
     tcase_add_test(t, the_map_has_limits);
     tcase_add_test(t, an_outdated_report_is_ignored);
