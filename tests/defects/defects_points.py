@@ -94,3 +94,29 @@ defect("next-point-cancels-release", "R796", "the next restore point cancels the
        ("src/shard/distributor/holder.c", "    release_late(h);\n",
         "    if (!$next-point-cancels-release)\n        release_late(h);\n"),
        case="schedules test_r796_the_next_point_does_not_cancel_a_release")
+
+HOLDER = "src/shard/distributor/holder.c"
+
+defect("point-holds-renewals", "R560", "a lease expires because a restore point delays its renewals",
+       (PAUSE, "    if (req->command->op == HF_OP_LEASE_KEEPALIVE ||",
+        "    if ((req->command->op == HF_OP_LEASE_KEEPALIVE && !$point-holds-renewals) ||"),
+       case="schedules test_r560_a_lease_survives_a_long_hold")
+
+defect("resume-before-all-hold", "R561", "shard 0 logs resume although a shard has not replied to its hold",
+       (HOLDER, "    if (!*h->error && (yields || find_busy(h))) {",
+        "    if (!*h->error && (yields || (find_busy(h) && !$resume-before-all-hold))) {"),
+       case="schedules test_r560_no_shard_waits_for_a_slower_one")
+
+defect("failed-hold-counts", "R561", "a restore point continues after a hold has failed",
+       (HOLDER, "    note_error(p, error);\n", "    note_error(p, $failed-hold-counts ? hf_slice(NULL, 0) : error);\n"),
+       case="schedules test_r796_a_shard_is_released_after_its_hold_has_failed")
+
+defect("partial-point-outlasts-hold", "R562", "a shard keeps a partial restore point although its hold has expired",
+       (POINT, "        else if (is_unbroken(cx, &p) &&",
+        "        else if ((is_unbroken(cx, &p) || $partial-point-outlasts-hold) &&"),
+       case="schedules test_r562_a_partial_point_is_void_after_its_hold_has_expired")
+
+defect("image-completes-point", "R563", "a shard keeps a restore point whose resume has arrived in an image",
+       ("src/machine/common/image.c", "        common_void_point(cx);",
+        "        if (!$image-completes-point)\n            common_void_point(cx);"),
+       case="test_common an_image_completes_no_restore_point")
