@@ -396,18 +396,34 @@ def test_a_lost_session_is_replaced_unless_a_commit_is_in_doubt():
         assert db.value(COUNT) == 4 and proxy.count("OPEN") == 3
 
 
+@contextlib.contextmanager
+def unanswered_commit(proxy, program):
+    """Another thread's commit loses its reply at the end of the block, and must succeed once."""
+    is_held, may_go = threading.Event(), threading.Event()
+    slow = program.connect(uri(new_database(single()), nodes="given"), check_same_thread=False)
+    proxy.faults = [lambda: is_held.set() or (may_go.wait() and None)]
+    program.run("import concurrent.futures as f; job = f.ThreadPoolExecutor().submit(eval(db).execute, sql)",
+                db=slow.name, sql=INSERT)
+    wait_for("the first commit", is_held.is_set)
+    yield
+    may_go.set()
+    program.run("job.result()")
+    assert slow.value(COUNT) == 1
+
+
 def test_a_thread_does_not_acknowledge_the_commit_of_another():
     with proxied() as (proxy, db):
-        p, is_held, may_go = db.program, threading.Event(), threading.Event()
-        slow = p.connect(uri(new_database(single()), nodes="given"), check_same_thread=False)
-        proxy.faults = [lambda: is_held.set() or (may_go.wait() and None)]
-        p.run("import concurrent.futures as f; job = f.ThreadPoolExecutor().submit(eval(db).execute, sql)",
-              db=slow.name, sql=INSERT)
-        wait_for("the first commit", is_held.is_set)
-        db.script(f"{INSERT}; {INSERT}")
-        may_go.set()
-        p.run("job.result()")
-        assert slow.value(COUNT) == 1 and proxy.count("OPEN") == 1
+        with unanswered_commit(proxy, db.program):
+            db.script(f"{INSERT}; {INSERT}")
+        assert proxy.count("OPEN") == 1
+
+
+def test_a_thread_does_not_close_the_session_of_another():
+    """The longer timeout needs a new session. Its second commit follows any CLOSE on the same socket."""
+    with proxied() as (proxy, db):
+        with unanswered_commit(proxy, db.program):
+            db.program.connect(db.path + "&timeout=600000").script(f"{INSERT}; {INSERT}")
+        assert proxy.count("OPEN") == 2
 
 
 def test_a_swallowed_reply_is_requested_again():
@@ -573,7 +589,7 @@ def test_a_descriptor_that_the_program_has_reused_is_left_alone():
         db = sqlite3.connect(sys.argv[1], uri=True, isolation_level=None)
         db.execute("{INSERT}")
         os.closerange(3, 1000)
-        ours = [end for _ in range(4) for end in socket.socketpair()]
+        ours = [end for _ in range(4) for end in socket.socketpair(type=socket.SOCK_STREAM | socket.SOCK_NONBLOCK)]
         os.close(0)
         db.execute("{INSERT}")
         assert db.execute("{COUNT}").fetchall() == [(2,)] and not select.select(ours, [], [], 0)[0]

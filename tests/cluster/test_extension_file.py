@@ -548,12 +548,16 @@ def test_a_large_transaction_spills_and_survives_fork(s, db):
     db.execute(fill(6000))
     db.script("BEGIN; UPDATE t SET n = 1; SAVEPOINT a; DELETE FROM t WHERE id % 2; ROLLBACK TO a")
     s.p.run("""
-        def in_child(sql):
+        def in_child(sql, after=""):
+            gate = os.pipe()
             if os.fork() == 0:
                 try:
+                    os.read(gate[0], 1)
                     os._exit(db1.execute(sql) is None)
                 finally:
                     os._exit(1)
+            db1.execute(after)
+            os.write(gate[1], b"x")
             return os.wait()[1] == 0""")
     assert not s.p.run("in_child('COMMIT')")
     s.p.run("in_child('ROLLBACK')")
@@ -561,8 +565,9 @@ def test_a_large_transaction_spills_and_survives_fork(s, db):
     db.execute("COMMIT")
     assert s.value("SELECT sum(n) FROM t") == 6001
     db.script("BEGIN; DELETE FROM t; ROLLBACK; BEGIN; UPDATE t SET n = 100 WHERE id = 1")
-    assert not s.p.run("in_child('COMMIT')") and "before fork()" in s.p.stderr()
-    db.execute("ROLLBACK")
+    assert not s.p.run("in_child('COMMIT')")
+    assert not s.p.run("in_child('COMMIT', after='ROLLBACK')")  # the writer is free, and the version is current
+    assert "before fork()" in s.p.stderr()
     assert s.p.run("in_child('UPDATE t SET n = n + 1 WHERE id = 1')")
     assert db.value("SELECT sum(n) FROM t") == 6002
 

@@ -168,6 +168,18 @@ def test_programs_follow_the_record_when_the_library_of_the_leader_changes():
             assert db.value("PRAGMA integrity_check") == "ok"
 
 
+def test_the_record_of_another_library_does_not_cover_a_new_index():
+    """R738. The second library verifies nothing, because the server runs no statement that writes."""
+    with Cluster(1) as c, Program(c, **newer_environment()) as p:
+        node = c.leader()
+        wait_for_level(node)
+        sql(node, f"CREATE TABLE e(x REAL); INSERT INTO e VALUES ({ODD})")
+        restart(node, newer_environment())
+        p.connect().execute("CREATE INDEX e_text ON e(x || '')")
+        restart(node, {})
+        assert rows(node, FIND) == [[1]]
+
+
 def test_a_program_deletes_rows_that_have_become_equal():
     c = Cluster(1)
     c.nodes[0].env = newer_environment()
@@ -310,13 +322,16 @@ def test_a_schema_with_the_functions_collations_and_modules_of_its_program():
         assert contents(made)[:-1] == expected[:-1]
 
 
-def test_an_import_with_a_collation_of_the_program_checks_the_other_tables():
-    with Cluster(1) as c, open_local(os.path.join(c.dir, "source")) as local:
+def test_an_import_keeps_the_order_of_a_collation_and_checks_the_other_tables():
+    with Cluster(1) as c, open_local(os.path.join(c.dir, "source")) as local, Program(c) as p:
         command = "import", os.path.join(c.dir, "source"), "--existing", "replace", *at(c.leader())
         local.executescript("""CREATE TABLE t(a, b); CREATE INDEX i ON t(a); INSERT INTO t VALUES (1, 2);
-                               CREATE TABLE c(a COLLATE backwards UNIQUE)""")
+                               CREATE TABLE c(a COLLATE backwards UNIQUE); INSERT INTO c VALUES ('ab'), ('ba')""")
         wait_for_level(c.leader())
         succeed(*command)
+        db = p.connect()
+        p.run(OWN_FUNCTIONS + f"define({db.name})")
+        assert db.execute("SELECT a FROM c ORDER BY a") == [("ba",), ("ab",)]
         local.executescript("PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql = replace(sql, 't(a)', 't(b)')")
         assert "it is damaged" in tool(*command)[2]
 

@@ -134,7 +134,8 @@ def test_the_pragma_belongs_to_its_stream_and_the_switch_acts_at_the_commit():
     second.sql("BEGIN IMMEDIATE")
     second.call({"type": "describe", "sql": ON})
     assert refusal(second.sql, f"{ON}; SELECT 1")[1] == "SQL_MANY_STATEMENTS"
-    for statement in REPLACE, ON, REPLACE, "PRAGMA recursive_triggers = 0", REPLACE, "COMMIT":
+    uncompiled = REPLACE.lower()
+    for statement in uncompiled, ON, REPLACE, "PRAGMA recursive_triggers = 0", REPLACE, "COMMIT":
         second.sql(statement)
     assert node.call("GETDEL", "default") == b"1"
     assert "would have no effect" in error_of(node, "SQL.EXEC", ON)

@@ -192,6 +192,27 @@ START_TEST(test_sql_a_later_write_of_the_connection_does_not_overtake)
 }
 END_TEST
 
+/* The second user has the next turn at the writer. */
+START_TEST(test_r401_a_write_of_another_user_does_not_overtake_its_connection)
+{
+    struct node *l;
+    struct sim *s = sql_story(4010, &l);
+    struct story_answer a[3];
+
+    ck_assert_str_eq(story_ask(s, 1, "ACL SETUSER u on nopass allkeys +@all"), "OK");
+    story_hang(s, l, "hf-sql", 500);
+    sql_send(s, 1, "INSERT INTO t VALUES ('a', 0)", &a[0]);
+    story_run(s, 10);
+    sql_send(s, 0, "UPDATE t SET v = 1", &a[1]);
+    s->clients[0].user = "u";
+    sql_send(s, 0, "UPDATE t SET v = 2", &a[2]);
+    for (int i = 0; i < 3; i++)
+        expect(s, &a[i], "OK");
+    ck_assert_str_eq(sql_ask(s, 1, "SELECT v FROM t"), "2");
+    story_end(s);
+}
+END_TEST
+
 /* ---- a slow writer ------------------------------------------------------------------------------------- */
 
 START_TEST(test_sql_leadership_is_transferred_while_a_statement_runs)
@@ -468,6 +489,7 @@ TCase *sql_cases(void)
     tcase_add_test(tc, test_sql_a_write_is_not_sent_to_a_second_leader);
     tcase_add_test(tc, test_sql_a_new_leader_applies_earlier_entries_first);
     tcase_add_test(tc, test_sql_a_later_write_of_the_connection_does_not_overtake);
+    tcase_add_test(tc, test_r401_a_write_of_another_user_does_not_overtake_its_connection);
     tcase_add_loop_test(tc, test_sql_leadership_is_transferred_while_a_statement_runs, 0, 2);
     tcase_add_test(tc, test_sql_a_revocation_and_a_pause_apply_to_a_running_write);
     tcase_add_test(tc, test_sql_a_full_disk_refuses_only_growth);

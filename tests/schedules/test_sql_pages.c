@@ -348,6 +348,38 @@ START_TEST(test_pages_parts_end_with_their_lock)
 }
 END_TEST
 
+/* ---- reading ------------------------------------------------------------------------------------------ */
+
+/* The follower's state thread has applied a revocation and a later write, and its loop knows neither. */
+START_TEST(test_r692_pages_are_not_newer_than_the_permissions)
+{
+    struct node *l;
+    struct sim *s = pages_story(6920, &l);
+    struct node *follower = story_other(s, l, NULL);
+    struct hf_state *state = hf_replica_state(follower->node);
+    struct version v;
+    struct hf_slice words[] = {hf_slice(&v, sizeof v), hf_slice_str("1"), hf_slice_str("1")};
+    struct hf_pages_snapshot *snapshot;
+    struct reply reply;
+
+    story_connect(s, 1, follower);
+    use_other_user(s, 1);
+    story_run(s, 200);
+    story_stop_probes(s, follower);
+    story_hang(s, follower, "hf-state", 1000);
+    ck_assert_str_eq(story_ask(s, ADMIN, "ACL SETUSER u resetkeys"), "OK");
+    v = expect_commit(s, 0, (struct commit){.version = lock(s, 0), .seq = 1}, "committed");
+    story_run(s, 200);
+    hf_sim_node_run_hung(follower->fake);
+    ck_assert_int_eq(hf_pages_open(hf_state_pages(state), hf_slice_str("a"), true, &snapshot), 0);
+    ck_assert_uint_eq(snapshot->state.sum.half[0], hf_load_u64(v.bytes + 8));
+    hf_pages_release(snapshot);
+    send_words(s, 1, "READ", (struct hf_args){words, 3}, &reply);
+    expect(s, &reply, "NOPERM");
+    end_with(s, l, "1", "1");
+}
+END_TEST
+
 /* ---- exactly once (R699) ------------------------------------------------------------------------------ */
 
 START_TEST(test_pages_a_delayed_attempt_does_not_follow_its_refusal)
@@ -504,6 +536,7 @@ TCase *sql_pages_cases(void)
     tcase_add_test(tc, test_pages_a_deposed_leader_does_not_offer_an_older_version);
     tcase_add_test(tc, test_pages_a_lock_has_the_time_limits_of_a_transaction);
     tcase_add_test(tc, test_pages_parts_end_with_their_lock);
+    tcase_add_test(tc, test_r692_pages_are_not_newer_than_the_permissions);
     tcase_add_loop_test(tc, test_pages_a_delayed_attempt_does_not_follow_its_refusal, 0, 2);
     tcase_add_loop_test(tc, test_pages_a_repetition_waits_for_a_slow_attempt, 0, 2);
     tcase_add_test(tc, test_pages_a_commit_outlasts_its_connection);

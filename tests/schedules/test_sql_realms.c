@@ -123,6 +123,23 @@ START_TEST(test_r616_a_query_does_not_take_a_deleted_realm_for_an_empty_one)
 }
 END_TEST
 
+START_TEST(test_r692_the_pages_of_a_deleted_realm_are_not_an_empty_database)
+{
+    struct node *l;
+    struct sim *s = sql_story(6921, &l);
+    uint64_t realm = create(s);
+
+    connect_in(s, 0, l, realm);
+    ck_assert_str_eq(sql_ask(s, 0, "CREATE TABLE t(k)"), "OK");
+    ck_assert_str_ne(story_ask(s, 0, "SQL.PAGES BEGIN default"), HF_ERR_REALM_DEAD);
+    ck_assert_str_eq(story_ask(s, ADMIN, "HF.TENANT DROP acme"), "1");
+    ck_assert_str_eq(story_ask(s, 0, "SQL.PAGES BEGIN default"), HF_ERR_REALM_DEAD);
+    story_until(s, 100, !has_database(l, realm));
+    ck_assert_str_eq(story_ask(s, 0, "SQL.PAGES BEGIN default"), HF_ERR_REALM_DEAD);
+    story_end(s);
+}
+END_TEST
+
 /* The stream names the transaction, and the user and the name of the database are the same. */
 START_TEST(test_a_read_transaction_does_not_continue_in_another_realm)
 {
@@ -146,6 +163,7 @@ TCase *sql_realm_cases(void)
     tcase_set_timeout(tc, 60);
     tcase_add_loop_test(tc, test_r615_a_delayed_sql_write_is_refused_in_a_dead_realm, 0, 3);
     tcase_add_test(tc, test_r125_a_deposed_leader_does_not_take_a_new_realm_for_a_dead_one);
+    tcase_add_test(tc, test_r692_the_pages_of_a_deleted_realm_are_not_an_empty_database);
     tcase_add_test(tc, test_r616_a_query_does_not_take_a_deleted_realm_for_an_empty_one);
     tcase_add_test(tc, test_a_read_transaction_does_not_continue_in_another_realm);
     return tc;

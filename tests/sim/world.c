@@ -22,7 +22,8 @@ struct hf_executor {
     struct hf_executor *next;
     struct hf_sim_node *node;
     struct hf_job *head, **tail;
-    bool is_scheduled, has_run_head, is_closed;
+    bool is_scheduled, is_closed;
+    unsigned n_run; /* the jobs at the head that have run, but not ended */
     char name[24];
 };
 
@@ -328,9 +329,10 @@ static void executor_finish_head(struct hf_executor *ex)
 
     if (is_rationed(ex) && ex->node->ration != 0)
         ex->node->ration--;
-    if (!ex->has_run_head)
+    if (ex->n_run == 0)
         run_job(job);
-    ex->has_run_head = false;
+    else
+        ex->n_run--;
     ex->head = job->next;
     if (!ex->head)
         ex->tail = &ex->head;
@@ -356,9 +358,9 @@ static bool is_syncing(struct hf_executor *ex)
     struct hf_sim_node *n = ex->node;
     uint64_t before = hf_sim_disk_syncs(n->fs), failures = hf_sim_disk_failures(n->fs, NULL), us;
 
-    if ((n->sync_us == 0 && n->bytes_per_us == 0) || ex->has_run_head)
+    if ((n->sync_us == 0 && n->bytes_per_us == 0) || ex->n_run != 0)
         return false;
-    ex->has_run_head = true;
+    ex->n_run = 1;
     run_job(ex->head);
     us = (hf_sim_disk_syncs(n->fs) - before) * n->sync_us + occupy_disk(n);
     if (us == 0 || hf_sim_disk_failures(n->fs, NULL) != failures)
@@ -962,8 +964,8 @@ static void cut_short(struct hf_sim_node *n)
 {
     hf_sim_disk_stop_syncing(n->fs);
     for (struct hf_executor *ex = n->executors; ex; ex = ex->next)
-        if (ex->head && !ex->has_run_head && !has_to_wait(ex) && hf_prng_below(&n->world->prng, 2) == 0) {
-            ex->has_run_head = true;
+        if (ex->head && ex->n_run == 0 && !has_to_wait(ex) && hf_prng_below(&n->world->prng, 2) == 0) {
+            ex->n_run = 1;
             hf_sim_disk_stop_syncing(n->fs);
             run_job(ex->head);
         }
@@ -1089,6 +1091,20 @@ void hf_sim_node_hang(struct hf_sim_node *n, const char *executor, uint64_t unti
 {
     snprintf(n->hung, sizeof n->hung, "%s", executor);
     n->hung_until_us = until_ms * 1000;
+}
+
+void hf_sim_node_run_hung(struct hf_sim_node *n)
+{
+    for (struct hf_executor *ex = n->executors; ex; ex = ex->next) {
+        unsigned i = 0;
+
+        for (struct hf_job *job = ex->head; job && is_hung(ex); job = job->next) {
+            if (i++ == ex->n_run) {
+                ex->n_run++;
+                run_job(job);
+            }
+        }
+    }
 }
 
 void hf_sim_node_ration(struct hf_sim_node *n, const char *executor, uint64_t n_jobs)

@@ -56,6 +56,8 @@ void hf_sim_node_pause(struct hf_sim_node *n);
 void hf_sim_node_resume(struct hf_sim_node *n);
 /* Simulates a stalled disk: no job of the executors with this name finishes before until_ms. */
 void hf_sim_node_hang(struct hf_sim_node *n, const char *executor, uint64_t until_ms);
+/* Runs the jobs of the hung executors now. The loop still learns of them only when the executor continues. */
+void hf_sim_node_run_hung(struct hf_sim_node *n);
 /* Lets the executors with this name run n_jobs more jobs, and then none until the next call or until they are
  * closed. */
 void hf_sim_node_ration(struct hf_sim_node *n, const char *executor, uint64_t n_jobs);

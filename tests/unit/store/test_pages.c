@@ -362,6 +362,32 @@ START_TEST(test_recent_changes_match_the_model)
 }
 END_TEST
 
+/* The undone changes return to the client's version, and continue from there. */
+START_TEST(test_r690_an_undone_change_is_no_link_of_the_chain)
+{
+    static const struct file none, files[] = {{3, {1, 2, 3}}, {3, {4, 2, 3}}, {3, {1, 5, 3}}, {3, {4, 2, 6}}};
+    struct hf_store *s = open_store();
+    struct hf_pages_snapshot *now;
+    struct past past;
+
+    begin(s, 1);
+    ck_assert(change_file(s, &none, &files[0], 0));
+    hf_store_pages_watch(s);
+    past = (struct past){{hf_store_pages_selected(s).file, state_of(&files[0])}, files[0]};
+    ck_assert(change_file(s, &files[0], &files[1], 0));
+    hf_store_save(s);
+    ck_assert(change_file(s, &files[1], &files[0], 0) && change_file(s, &files[0], &files[2], 0));
+    hf_store_undo(s);
+    ck_assert(change_file(s, &files[1], &files[3], 0));
+    end(s);
+    now = snapshot_of(s);
+    check_changed(now, &files[3], &past);
+    ck_assert_uint_eq(check_rewind(now, &files[3], &past), 2);
+    hf_pages_release(now);
+    hf_store_close(s);
+}
+END_TEST
+
 /* Fills the only page of the selected database with each of n further marks. Returns the version before. */
 static struct hf_pages_version overwrite(struct hf_store *s, uint32_t n)
 {
@@ -1373,6 +1399,7 @@ Suite *suite_pages(void)
     tcase_add_loop_test(seeded, test_random_changes_match_the_model, 0, 2);
     tcase_add_loop_test(seeded, test_random_changes_of_several_databases_match_the_model, 0, 2);
     tcase_add_loop_test(tc, test_recent_changes_match_the_model, 0, 3);
+    tcase_add_test(tc, test_r690_an_undone_change_is_no_link_of_the_chain);
     tcase_add_test(tc, test_recent_changes_are_bounded_and_databases_have_shares);
     tcase_add_test(tc, test_differences_have_only_the_changed_bytes);
     tcase_add_loop_test(tc, test_a_change_of_other_pages_does_nothing_and_a_wrong_one_poisons, 0, 4);
