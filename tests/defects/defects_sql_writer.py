@@ -1,5 +1,5 @@
 """The leader's writer of SQL tables."""
-from defects import defect
+from defects import defect, exempt
 
 START = "src/shard/dispatch/start.c"
 WRITER = "src/shard/tables/writer.c"
@@ -73,3 +73,11 @@ defect("sql-reads-follow-the-name", "R166",
        (JOB, "pipeline.file != request->sender.database.file",
         "pipeline.file != request->sender.database.file && !$sql-reads-follow-the-name"),
        case="schedules test_sql_a_deferred_transaction_ends_with_its_database")
+
+defect("write-overtakes-its-connection", "R401", "a write after `AUTH` passes an earlier one of its connection",
+       (START, "    if (!hf_dispatch_bind(lane, req))\n",
+        "    if (!hf_dispatch_bind(lane, req) && !$write-overtakes-its-connection)\n"),
+       case="schedules test_r401_a_write_of_another_user_does_not_overtake_its_connection")
+
+exempt("R400", "it divides the readers' threads among users; a stopped query runs again")
+exempt("R402", "without it writes are refused for lack of space, and none is lost")
