@@ -172,6 +172,17 @@ def test_a_recovery_keeps_the_hold():
         sample.check_writable(node)
 
 
+def test_the_loop_of_setup_ends_in_a_held_cluster():
+    """setup prints it also for a restore, after which the data of the last release is held."""
+    with old_cluster() as c:
+        change_release(c, c.nodes, HOLDFASTD)
+        steps = subprocess.run([HOLDFAST, "setup", "10.0.0.1", "--archive", "/srv/archive"], cwd=c.dir, env=CLEAN,
+                               capture_output=True, text=True, check=True).stdout
+        env = {**CLEAN, "HOLDFAST_SERVER": at(c.nodes[0])[1], "PATH": f"{os.path.dirname(HOLDFAST)}:{CLEAN['PATH']}"}
+        condition = re.search(r"until (holdfast status .*?); do", steps)[1]
+        subprocess.run(["sh", "-c", condition], env=env, stdout=subprocess.DEVNULL, check=True)
+
+
 def test_r800_a_split_keeps_the_hold():
     """The first child has a member of the last release, and the second has none."""
     with Directory() as store, old_cluster(room=2) as c:
