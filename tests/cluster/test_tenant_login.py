@@ -99,6 +99,11 @@ def test_r596_a_change_of_the_realm_ends_what_the_connection_has():
         node.call("SET", "k", "changed"), node.call("PUBLISH", "news", "secret")
         assert conn.call("GET", "k") == watcher.call("GET", "k") == b"a"
 
+        writer = login(node, "a")
+        writer.call("SQL.PAGES", "LOCK", "default", bytes(24), 0, 3600000)
+        assert node.counter("sql_write_transactions") == 1
+        assert send_lines(writer, b, "GET k") == ["OK", b"b"] and node.counter("sql_write_transactions") == 0
+
         assert send_lines(conn, "MULTI", "SET k lost", "RESET", "GET k")[-1] == b"changed"
         assert "cannot change the tenant" in str(send_lines(conn, "MULTI", a, "GET k", "EXEC")[-1][0])
         assert is_closed(conn)

@@ -480,12 +480,14 @@ def test_dropped_tenants_of_a_crowded_slot_share_a_bounded_gap():
 
 
 class LosingRelay(Relay):
-    """Loses the first reply to each of the subcommands in `words`."""
-    words, is_losing = [], False
+    """Loses the first reply to each of the subcommands in `words`, and calls `meanwhile` in its place."""
+    words, is_losing, meanwhile = [], False, None
 
     def forward(self, conn, is_reply, data):
         if is_reply and self.is_losing and data:
             self.is_losing = False
+            if self.meanwhile:
+                self.meanwhile()
             return b""
         if self.words and b"HF.TENANT" in data and self.words[0] in data:
             self.words, self.is_losing = self.words[1:], True
@@ -505,6 +507,9 @@ def test_lost_replies():
         assert not relay.words and [row["name"] for row in run(node, "list")] == ["b"]
         relay.words = [b"CREATE"]
         assert tool("tenant", "create", "b", *user, *at(relay))[:2] == (4, "")
+        relay.words, relay.meanwhile = [b"DROP"], lambda: shop(node, "b")
+        assert tool("tenant", "drop", "b", "--yes", *user, *at(relay))[0] == 4
+        assert count_orders(login(node, "b")) == 1
 
 
 def test_failover_during_a_copy():

@@ -114,6 +114,34 @@ START_TEST(test_r47_a_leader_that_lags_waits_until_it_knows_the_user)
 }
 END_TEST
 
+/* The leader receives both commands before it applies the first. The user writes before the second is committed. */
+START_TEST(test_r598_a_write_behind_the_revocation_of_a_new_user_is_refused)
+{
+    struct sim *s = story_of(3, 59801);
+    struct node *l = story_of_a_user(s);
+    struct story_answer creation, revocation, write;
+
+    story_connect(s, 2, l);
+    story_hang(s, l, "hf-state", 100);
+    story_send(s, 1, "ACL SETUSER new on nopass allkeys +@all", &creation);
+    story_run(s, 50);
+    for (unsigned k = 0; k < 3; k++)
+        story_hang(s, &s->nodes[k], "hf-journal", 150);
+    story_send(s, 2, "ACL SETUSER new -@all", &revocation);
+    story_run(s, 2);
+    ck_assert(!creation.is_done);
+    story_await(s, &creation, 2000);
+    ck_assert(!revocation.is_done);
+    s->clients[0].user = "new";
+    story_send(s, 0, "SET k after", &write);
+    story_await(s, &write, 2000);
+    ck_assert(revocation.is_done);
+    ck_assert_msg(is_refused(&write), "%s", write.text);
+    ck_assert_str_eq(story_ask(s, 1, "GET k"), "before");
+    story_end(s);
+}
+END_TEST
+
 /* Who was cut off goes on with old data for a while, and stops before what it knows of its users is too old. */
 START_TEST(test_r47_a_node_that_is_cut_off_does_not_trust_its_users_for_long)
 {
@@ -146,6 +174,7 @@ TCase *rights_cases(void)
     tcase_add_test(tc, test_r47_a_new_leader_knows_the_revocation_before_it_writes);
     tcase_add_test(tc, test_r47_a_read_behind_a_revocation_is_refused);
     tcase_add_test(tc, test_r47_a_leader_that_lags_waits_until_it_knows_the_user);
+    tcase_add_test(tc, test_r598_a_write_behind_the_revocation_of_a_new_user_is_refused);
     tcase_add_test(tc, test_r47_a_node_that_is_cut_off_does_not_trust_its_users_for_long);
     return tc;
 }

@@ -1,5 +1,5 @@
-/* test_sql_realms.c: SQL requests that outlast the realm of their tenant. Their lanes stay open, as on a node that has
- * not learned of the change. */
+/* test_sql_realms.c: SQL requests that outlast the realm of their tenant, and outdated exports. The lanes stay open, as
+ * on a node that has not learned of the change. */
 #include "sql.h"
 #include "suites.h"
 
@@ -156,6 +156,26 @@ START_TEST(test_a_read_transaction_does_not_continue_in_another_realm)
 }
 END_TEST
 
+START_TEST(test_r646_a_node_that_is_cut_off_exports_no_tenant)
+{
+    struct node *l;
+    struct sim *s = sql_story(6460, &l);
+    struct node *f = story_other(s, l, NULL);
+    struct story_answer export;
+
+    connect_in(s, 0, l, create(s));
+    ck_assert_str_eq(sql_ask(s, 0, "CREATE TABLE t(k)"), "OK");
+    story_run(s, 200);
+    story_isolate(s, f);
+    ck_assert_str_eq(sql_ask(s, 0, "INSERT INTO t VALUES (1)"), "OK");
+    story_connect(s, 1, f);
+    story_send(s, 1, "HF.BACKUP START TENANT acme", &export);
+    story_await(s, &export, 20000);
+    ck_assert_msg(strncmp(export.text, "NOLEADER", 8) == 0, "%s", export.text);
+    story_end(s);
+}
+END_TEST
+
 TCase *sql_realm_cases(void)
 {
     TCase *tc = tcase_create("sql_realms");
@@ -166,5 +186,6 @@ TCase *sql_realm_cases(void)
     tcase_add_test(tc, test_r692_the_pages_of_a_deleted_realm_are_not_an_empty_database);
     tcase_add_test(tc, test_r616_a_query_does_not_take_a_deleted_realm_for_an_empty_one);
     tcase_add_test(tc, test_a_read_transaction_does_not_continue_in_another_realm);
+    tcase_add_test(tc, test_r646_a_node_that_is_cut_off_exports_no_tenant);
     return tc;
 }

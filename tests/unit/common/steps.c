@@ -153,17 +153,21 @@ void setup(void)
     (void)run(0, "_level %u", HF_LEVEL_SHARDS);
 }
 
+void remove_database(const char *path)
+{
+    for (const char *const *suffix = (const char *const[]){"", "-wal", "-shm", "-synced", NULL}; *suffix; suffix++) {
+        char name[300];
+
+        snprintf(name, sizeof name, "%s%s", path, *suffix);
+        (void)unlink(name);
+    }
+}
+
 void teardown(void)
 {
     for (uint32_t i = 0; i < N_STORES; i++) {
         hf_store_abandon(shards[i].store);
-        for (const char *const *suffix = (const char *const[]){"", "-wal", "-shm", "-synced", NULL}; *suffix;
-             suffix++) {
-            char path[300];
-
-            snprintf(path, sizeof path, "%s/%u.db%s", dir, i, *suffix);
-            (void)unlink(path);
-        }
+        remove_database(shards[i].path);
     }
     ck_assert_int_eq(rmdir(dir), 0);
     hf_free(map);

@@ -24,6 +24,7 @@ void split(uint32_t parent);
 void clean_up(uint32_t k);
 
 void setup(void);
+void remove_database(const char *path);
 void teardown(void);
 
 /* Splits shard 0, of which the last store remains a member. */

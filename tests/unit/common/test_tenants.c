@@ -1,6 +1,9 @@
 /* test_tenants.c: the realms of tenants in the stores of three shards. */
+#include "base/mem.h"
 #include "command/carrier.h"
 #include "command/realm.h"
+#include "export/tenant.h"
+#include "inspect/show.h"
 #include "steps.h"
 #include "store/realm_grants.h"
 #include "tenant/tenant.h"
@@ -129,6 +132,7 @@ START_TEST(no_command_leaves_a_realm)
     assert_reply(write_in(0, realm, "HF.TENANT DROP a"), "NOPERM");
     assert_reply(read_in(0, realm, "ACL USERS"), "NOPERM");
     assert_reply(read_in(0, realm, "_in-read 0 GET k"), "NOPERM");
+    assert_reply(write_in(0, realm, "EVAL return\tredis.call('HF.TIER','STATUS') 0"), "NOPERM");
 
     hf_carrier_put(&payload, &(struct hf_carrier){.realm = realm});
     hf_buf_put_u16(&payload, HF_OP_ACL_DELUSER);
@@ -178,6 +182,84 @@ START_TEST(only_the_owner_has_a_realm)
     ck_assert_int_eq(state_of(1, old), HF_REALM_DEAD);
     ck_assert_int_eq(state_of(0, realm), HF_REALM_ABSENT);
     ck_assert_int_eq(state_of(1, near), HF_REALM_ABSENT);
+}
+END_TEST
+
+/* R583. In the root, the key a would belong to shard 1. */
+START_TEST(a_realm_has_the_keys_of_all_slots)
+{
+    uint64_t realm = create("b");
+
+    ck_assert_str_eq(write_in(0, realm, "SET a v"), "OK");
+    split(0);
+    ck_assert_str_eq(read_in(0, realm, "SCAN 0"), "0 a");
+    ck_assert_str_eq(write_in(0, realm, "MSET a w b w"), "OK");
+}
+END_TEST
+
+/* R583, R625 */
+START_TEST(nothing_in_a_realm_enters_the_common_log)
+{
+    static const char *const writes[] = {"_in @ SCRIPT LOAD return", "_in @ HF.TOPIC CREATE t",
+                                         "_in @ _txn-init x -1 -1 1000", "_in @ HF.TOPIC DELETE t"};
+    uint64_t realm = create("b"), position;
+
+    split(0);
+    position = position_of(0);
+    for (size_t i = 0; i < sizeof writes / sizeof writes[0]; i++) {
+        (void)run_words(0, realm, writes[i]);
+        ck_assert_msg(hf_reply_first_tag(hf_buf_slice(&result.replies.buf)) != HF_REPLY_ERROR, "%s", text_seen());
+        ck_assert_msg(position_of(0) == position, "%s", writes[i]);
+    }
+}
+END_TEST
+
+/* Returns the result of exporting the tenant "a". */
+static int export_from(uint32_t k)
+{
+    char *path = hf_asprintf("%s-export", shards[k].path), why[256];
+    atomic_bool is_canceled = false;
+    struct hf_show *show;
+    int err;
+
+    hf_store_close(shards[k].store);
+    ck_assert_int_eq(hf_show_open_store(shards[k].path, HF_LEVEL_TENANTS, &show, why, sizeof why), 0);
+    err = hf_store_extract(hf_show_store(show), path, &(struct hf_extract_spec){hf_export_tenant, "a"}, &is_canceled,
+                           why, sizeof why);
+    hf_show_close(show);
+    open_store(&shards[k]);
+    remove_database(path);
+    hf_free(path);
+    return err;
+}
+
+/* R646 */
+START_TEST(the_parent_of_a_split_exports_no_outdated_realm)
+{
+    uint64_t realm = create("a");
+
+    for (uint32_t k = 0; k < 2; k++) { /* a shard without nodes serves no slot */
+        map->shards[k].n_nodes = 1;
+        map->shards[k].nodes[0] = (struct hf_map_node){.name = {(char)('m' + k)}, .id = 1, .is_voter = true};
+    }
+    split(0);
+    ck_assert_str_eq(write_in(1, realm, "SET k v"), "OK");
+    ck_assert_int_eq(state_of(0, realm), HF_REALM_LIVE);
+    ck_assert_int_eq(export_from(0), HF_E_AGAIN);
+    ck_assert_int_eq(export_from(1), 0);
+}
+END_TEST
+
+/* R649. The tenant was dropped and created again before the import staged its realm. */
+START_TEST(a_switch_replaces_only_the_realm_that_it_names)
+{
+    uint64_t old = create("a"), successor, realm;
+
+    ck_assert_str_eq(run(0, "HF.TENANT DROP a"), "1");
+    successor = create("a");
+    realm = stage("a");
+    assert_reply(switch_to("a", old, realm, complete(0, realm)), "ERR tenant 'a' has another live realm");
+    ck_assert_int_eq(state_of(0, successor), HF_REALM_LIVE);
 }
 END_TEST
 
@@ -427,6 +509,7 @@ START_TEST(the_pops_of_a_tenant_use_only_its_own_room)
     hf_store_end(s, hf_slice_str(""));
     for (uint32_t k = 1; k < N_STORES; k++)
         shards[k].log = k;
+    ck_assert(hf_store_session_has_room(s, HF_SESSION_OF_NODES));
     reopen(0);
     ck_assert(hf_store_session_has_room(shards[0].store, HF_SESSION_OF_NODES));
     assert_reply(write_with(0, realm, "HF.ONCE # 1 INCR n", session), "ONCEFULL");
@@ -572,6 +655,10 @@ int main(void)
     tcase_add_test(t, no_command_leaves_a_realm);
     tcase_add_test(t, ids_differ_within_one_entry);
     tcase_add_loop_test(t, only_the_owner_has_a_realm, 0, 2);
+    tcase_add_test(t, a_realm_has_the_keys_of_all_slots);
+    tcase_add_test(t, nothing_in_a_realm_enters_the_common_log);
+    tcase_add_test(t, the_parent_of_a_split_exports_no_outdated_realm);
+    tcase_add_test(t, a_switch_replaces_only_the_realm_that_it_names);
     tcase_add_loop_test(t, a_recovered_shard_refuses_half_an_import, 0, 2);
     tcase_add_loop_test(t, an_import_cannot_continue_after_a_recovery, 0, 2);
     tcase_add_loop_test(t, both_sides_of_a_split_follow_a_tenant, 0, 4);

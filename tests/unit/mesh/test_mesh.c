@@ -732,6 +732,22 @@ static void follow_realm(struct hf_realm_feed *f)
     ck_assert_uint_eq(w.n_records, 2);
 }
 
+/* R607 */
+START_TEST(a_late_confirmation_is_a_gap_for_a_realm)
+{
+    struct hf_realm_feed f;
+
+    follow_realm(&f);
+    hf_realm_feed_want(&f, HF_FEED_MESSAGES | HF_FEED_KEYS);
+    w.now_ms += HF_REALM_HOLD_MS;
+    ck_assert(!hf_realm_feed_is_awaited(&f));
+    ck_assert_uint_eq(w.n_gaps, 0);
+    feed_realm(f.raised, 0);
+    ck_assert_uint_eq(w.n_gaps, 1);
+    hf_realm_feed_close(&f);
+}
+END_TEST
+
 /* R608: the feed has reached no split, a canceled one, or the one that finishes. */
 START_TEST(a_realm_continues_only_from_its_fork)
 {
@@ -880,6 +896,7 @@ int main(void)
     tcase_add_test(t, a_feed_resumes_at_its_last_index_or_has_a_gap);
     tcase_add_test(t, a_feed_continues_only_in_its_incarnation);
     tcase_add_loop_test(t, a_realm_continues_only_from_its_fork, 0, 3);
+    tcase_add_test(t, a_late_confirmation_is_a_gap_for_a_realm);
     tcase_add_test(t, a_recovery_is_a_gap_for_a_realm);
     tcase_add_test(t, a_flood_is_a_gap_only_for_its_realm);
     tcase_add_test(t, damaged_messages_of_realms_are_harmless);

@@ -585,8 +585,10 @@ START_TEST(test_a_part_serves_only_its_request)
         hf_snapshots_copy(a->s, &asked[i].req);
     }
     ask(a, &whole);
-    while (asked[1].answers == 0 || hf_copies_making(a->s) == NULL)
+    while (asked[1].answers == 0 || hf_copies_making(a->s) == NULL) {
         hf_sim_world_step(world, hf_sim_world_now_ms(world) + 1000);
+        ck_assert_int_eq(asked[2].answers + whole.answers, 0);
+    }
     send_to(a, b, 1);
     ck_assert(run_until(10 * SECONDS, is_delivered));
     assert_received(b, &fake_store.live[0]);

@@ -360,6 +360,22 @@ START_TEST(commits_and_starts_do_not_change_what_expires_during_a_hold)
 }
 END_TEST
 
+/* R571. A scan in a transaction causes such a write only on the node that replies. */
+START_TEST(writing_heads_and_directories_counts_no_work)
+{
+    uint64_t work;
+
+    begin_in(ONE, 1);
+    hf_store_select(s, HF_DATABASE_BROKER); /* its first row also adds the realm to a list */
+    put(s, "k", "v", 0);
+    work = hf_store_work(s);
+    ck_assert_uint_ne(s->realms.pending.len, 0);
+    realms_write_back(s);
+    ck_assert_uint_eq(hf_store_work(s), work);
+    finish();
+}
+END_TEST
+
 /* R573 */
 START_TEST(rows_in_runs_survive_a_flushall_of_the_root)
 {
@@ -477,15 +493,24 @@ static uint64_t count_by_scan(void)
     return n;
 }
 
-/* R766. The keys that stay are in a narrow range, as after a client has deleted what a scan returned. */
+/* In the first cases, the keys that stay are in a narrow range, as after a client has deleted what a scan returned. In
+ * the last, they are spread, so that buckets merge while both have tags. */
+static bool stays(uint32_t n, int which)
+{
+    static const uint32_t ranges[] = {0, 21, 31};
+
+    return which < 3 ? tag_of_number(n) >> 27 == ranges[which] : n % 6 == 0;
+}
+
+/* R766 */
 START_TEST(a_directory_depends_only_on_its_keys)
 {
-    const uint32_t n_all = 5000, range = _i == 0 ? 0 : _i == 1 ? 21 : 31;
+    const uint32_t n_all = 5000;
     uint8_t digest[16];
 
     begin_in(ONE, 1);
     for (uint32_t n = 0; n < n_all; n++)
-        if (tag_of_number(n) >> 27 == range)
+        if (stays(n, _i))
             put_number(n);
     ck_assert_uint_eq(count_by_scan(), hf_store_count(s));
     finish();
@@ -494,7 +519,7 @@ START_TEST(a_directory_depends_only_on_its_keys)
     for (uint32_t n = 0; n < n_all; n++)
         put_number(n);
     for (uint32_t n = 0; n < n_all; n++)
-        if (tag_of_number(n) >> 27 != range)
+        if (!stays(n, _i))
             delete_number(n);
     finish();
     ck_assert_mem_eq(digest, hf_store_meta(s)->digest, sizeof digest);
@@ -925,11 +950,12 @@ Suite *suite_realms(void)
     tcase_add_loop_test(tc, a_hold_passes_the_overdue_keys_of_the_root_only_once, 0, 4);
     tcase_add_loop_test(tc, a_start_during_a_hold_finds_the_overdue_rows_of_realms, 0, 4);
     tcase_add_loop_test(tc, commits_and_starts_do_not_change_what_expires_during_a_hold, 0, 8);
+    tcase_add_test(tc, writing_heads_and_directories_counts_no_work);
     tcase_add_test(tc, rows_in_runs_survive_a_flushall_of_the_root);
     tcase_add_test(tc, a_flushed_key_expires_unnoticed);
     tcase_add_test(tc, a_wrapped_counter_skips_the_keyspaces_in_use);
     tcase_add_test(tc, a_scan_reads_only_its_own_rows);
-    tcase_add_loop_test(tc, a_directory_depends_only_on_its_keys, 0, 3);
+    tcase_add_loop_test(tc, a_directory_depends_only_on_its_keys, 0, 4);
     tcase_add_test(tc, deleting_in_scan_order_leaves_no_long_run_of_cells);
     tcase_add_test(tc, a_scan_passes_an_empty_range_at_once);
     tcase_add_test(tc, a_scan_judges_keys_by_their_expiry_in_runs);
