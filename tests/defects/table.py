@@ -49,7 +49,8 @@ NOTHING = "nothing"
 TIED = ["setpriv", "--pdeathsig", "ALRM", "timeout", "--signal", "KILL", "infinity"]
 # The columns, and the folders besides src and include on which their programs depend.
 PARTS = {
-    "cases": ("tests/schedules/", "tests/sim/", "tests/unit/", "tests/golden/", "tests/cluster/", "tests/clients/"),
+    "cases": ("tests/schedules/", "tests/sim/", "tests/unit/", "tests/golden/", "tests/cluster/", "tests/clients/",
+              "tests/ui/"),
     "sim": ("tests/sim/",),
     "jepsen": ("tests/jepsen/",),
 }
@@ -71,6 +72,10 @@ def run(cmd, seconds, **env):
 # ---- the three instruments -----------------------------------------------------------------------------------
 
 
+def is_suite(program):
+    return "/" in program or program == "browser"
+
+
 class Cases:
     """Runs single tests. Their program is an executable of the build, or a suite of tests/suites.txt on real nodes."""
 
@@ -79,7 +84,7 @@ class Cases:
         self.without_defect = functools.cache(lambda program, test: self.passes(program, test, ""))
 
     def passes(self, program, test, defect):
-        if "/" not in program:
+        if not is_suite(program):
             path = next(p for p in (self.build / "tests").rglob(program) if p.is_file())
             return run([path], PROGRAM_SECONDS, CK_FORK="yes", CK_DEFAULT_TIMEOUT=str(TEST_SECONDS),
                        HF_TEST_NAME=test, HOLDFAST_DEFECT=defect)[0] == 0
@@ -305,7 +310,7 @@ def targets_for(build, todo):
              for target in json.loads((build / "meson-info/intro-targets.json").read_text())]
     programs = {program for _, d, parts in todo if "cases" in parts for program, _ in d.cases}
     programs |= {{"sim": "sim", "jepsen": "holdfast-jepsen"}.get(part) for _, _, parts in todo for part in parts}
-    has_nodes = any(program and ("/" in program or program == "holdfast-jepsen") for program in programs)
+    has_nodes = any(program and (is_suite(program) or program == "holdfast-jepsen") for program in programs)
     return [file for file in files if os.path.basename(file) in programs] + (tasks.SERVERS + tasks.SHIMS) * has_nodes
 
 

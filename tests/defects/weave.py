@@ -205,7 +205,7 @@ def missing_cases(files):
     """Scripted cases that are named and not there."""
     text = "\n".join(body.decode(errors="replace") for path, body in files.items()
                      if path.startswith("tests/") and not path.startswith("tests/defects/")
-                     and path.endswith((".c", ".py")))
+                     and path.endswith((".c", ".py", ".js")))
     known = set(re.findall(r"\w+", text))
     for d in DEFECTS:
         for case in d.case.split(","):
