@@ -11,7 +11,8 @@ import subprocess
 import sys
 import time
 
-from harness import HOLDFASTD, Skip
+from harness import HOLDFASTD, Skip, wait_for
+from tool_runs import succeed
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 RELEASES = {3: "0462b04", 4: "6cce441", 5: "48baf259", 6: "399fc5e0", 7: "e62bbdfe"}  # by feature level: 0.1.0 to 0.5.0
@@ -19,6 +20,7 @@ if os.environ.get("HOLDFAST_LONG"):
     RELEASES = {1: "675e5cabe0c956003f9245476c8d7dffc6a922dc", 2: "d72157b", **RELEASES}
 LAST_LEVEL = max(RELEASES)
 NEW_LEVEL = 8
+HELD_LEVEL = 7  # an upgrade rises to it without a command
 # Scripts can observe the address of Lua's memory, which AddressSanitizer moves (src/machine/script/memory.c).
 # Nodes with different addresses refuse each other, so every cluster of mixed releases needs this.
 ASAN_ADDRESS = "-DFIXED_ADDRESS=0x200000000000"
@@ -57,6 +59,11 @@ def old_tool(level):
     return old_server(level)[:-1]
 
 
+def old_library(level):
+    """The SQLite extension of the same release."""
+    return os.path.join(os.path.dirname(old_server(level)), "libholdfast-sqlite.so")
+
+
 def build(commit, at, optimization):
     git = ["git", "-C", TOP]
     try:
@@ -87,6 +94,10 @@ def build(commit, at, optimization):
     print(f"     built the release {commit} in {time.monotonic() - began:.0f} s")
 
 
+def levels_from(first):
+    return [known for known in RELEASES if known >= first]
+
+
 def for_each_release(test, levels=RELEASES):
     """One test for each release; `test` gets its feature level."""
     def bound(level):
@@ -100,6 +111,17 @@ def for_each_release(test, levels=RELEASES):
 def level(node):
     """The cluster's feature level as this node knows it; a server of the first release knows only its own."""
     return int(node.info("members").get("feature_level", 1))
+
+
+def level_after_upgrade(old):
+    """Level 1 is also that of an empty state, so it is not held."""
+    return NEW_LEVEL if old == 1 else max(old, HELD_LEVEL)
+
+
+def finalize(nodes):
+    """Ends the hold of an upgrade. The nodes are all members of the cluster."""
+    succeed("upgrade", "finalize", "--yes", "--server", f"127.0.0.1:{nodes[0].port}")
+    wait_for("the new level", lambda: all(level(node) == NEW_LEVEL for node in nodes))
 
 
 def main(words):

@@ -8,6 +8,11 @@ from kafka_wire import Kafka
 OPTIONS = ["--state-memory", "2mb", "--commit-interval", "50"]
 KEYS = 4000  # with that memory, a table of this size gets sorted runs
 CHANGED = 300  # a commit with this many changes writes a run
+FAR_SECONDS = 4000000000  # an expiry after the end of any test
+SET_EXPIRING = "for i, key in ipairs(KEYS) do redis.call('SET', key, ARGV[1], 'EXAT', ARGV[2] + i) end"
+GET_EXPIRING = """local found = {}
+                  for i, key in ipairs(KEYS) do found[i] = {redis.call('GET', key), redis.call('EXPIRETIME', key)} end
+                  return found"""
 CONSUMER_HEARTBEAT = 68
 NO_ERROR, UNKNOWN_MEMBER_ID = 0, 25
 
@@ -18,6 +23,7 @@ class Tenant:
 
     def __init__(self, name, home):
         self.name, self.group, self.steps, self.values = name, f"{{{name}}}", 0, {}
+        self.expiring, self.rewrites = [f"{{{name}}}:expiring:{n}" for n in range(CHANGED)], 0
         home.call("CONFIG", "SET", "topic-group-session-timeout-ms", 1800000)
         home.call("SQL.DATABASE", "CREATE", name)
         home.call("SQL.EXEC", "DATABASE", name, "CREATE TABLE steps(n INTEGER PRIMARY KEY, note TEXT UNIQUE)")
@@ -62,6 +68,9 @@ class Tenant:
             return node.call("SQL.QUERY", "DATABASE", self.name, statement)[3]
 
         assert node.call("MGET", *self.values) == list(self.values.values())
+        if self.rewrites:
+            expected = [[b"%d" % self.rewrites, FAR_SECONDS + self.rewrites + i + 1] for i in range(CHANGED)]
+            assert node.call("EVAL_RO", GET_EXPIRING, CHANGED, *self.expiring) == expected
         assert query("SELECT * FROM steps ORDER BY n") == [[n, b"step %d" % n] for n in range(self.steps)]
         assert query("PRAGMA integrity_check") == [[b"ok"]]
         (_, _, records), = node.call("HF.FETCH", self.name, 0, 0)
@@ -74,7 +83,8 @@ class Tenant:
         assert error == UNKNOWN_MEMBER_ID, error
 
     def make_runs(self, homes):
-        """Rewrites keys until the committed state of each of these nodes has sorted runs."""
+        """Rewrites keys until the committed state of each of these nodes has sorted runs. From level 7 on, the runs
+        also take the keys that expire."""
         def has_runs(home):
             home.call("EXISTS", self.group)  # a linearizable read, after which the node has applied the write
             index = int(home.info()["raft_applied_index"])
@@ -83,5 +93,7 @@ class Tenant:
 
         def attempt():
             self.write(homes[0], range(0, KEYS, KEYS // CHANGED))
+            self.rewrites += 1
+            homes[0].call("EVAL", SET_EXPIRING, CHANGED, *self.expiring, self.rewrites, FAR_SECONDS + self.rewrites)
             return all(map(has_runs, homes))
         wait_for("sorted runs", attempt)

@@ -17,7 +17,7 @@ from harness import CLEAN, HOLDFASTD, Cluster, at, run_tests, tool, wait_for
 from lua_cases import CASES
 from lua_scripts import random_script
 from real_redis import command_table
-from releases import for_each_release, old_server, old_tool
+from releases import finalize, for_each_release, levels_from, old_server, old_tool
 from replies import answer
 
 SEED = int(os.environ.get("SEED", "1"))
@@ -147,6 +147,8 @@ def data_directories_open(level):
         c.settle()
         for node in c.nodes:
             assert replies(node, checks) == expected
+        finalize(c.nodes)
+        assert replies(c.leader(), checks) == expected
         c.same_digest()
 
 
@@ -164,6 +166,8 @@ def backups_are_restored_and_imported(level):
         start_as(node, HOLDFASTD)
         c.settle()
         assert replies(node, checks) == expected
+        finalize(c.nodes)
+        assert replies(node, checks) == expected
 
         node.call("FLUSHALL")
         code, _, errors = tool("import", backup, *at(node))
@@ -174,5 +178,6 @@ def backups_are_restored_and_imported(level):
 
 
 if __name__ == "__main__":
-    run_tests([test_old_and_new_nodes_compute_the_same_state, *for_each_release(data_directories_open, (3, 4, 5, 6)),
-               *for_each_release(backups_are_restored_and_imported, (3, 4, 5, 6))])
+    run_tests([test_old_and_new_nodes_compute_the_same_state,
+               *for_each_release(data_directories_open, levels_from(3)),
+               *for_each_release(backups_are_restored_and_imported, levels_from(3))])

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from extension import LIBRARY, PYTHON, Program, environment, link, python, sanitizers, servers, uri
 from harness import HOLDFAST, PATIENCE, SUITE, Cluster, Remote, free_ports, run_tests, server_contains
-from releases import LAST_LEVEL, old_server
+from releases import old_server
 
 HERE = Path(__file__).resolve().parent
 PUSH = "INSERT INTO hf_commands VALUES (json_array('RPUSH', ?, ?))"
@@ -552,7 +552,7 @@ def test_exec_names_the_cause():
 
 
 def test_exec_refuses_an_old_cluster():
-    with Cluster(1, binary=old_server(LAST_LEVEL)) as c:
+    with Cluster(1, binary=old_server(6)) as c:
         assert "upgrade" in App().tool("exec", "--server", servers(c), "true", status=1).stderr
 
 

@@ -12,7 +12,7 @@ from clusters import ShimCluster
 from harness import Cluster, Load, at, run_tests, tool, wait_for
 from node_files import check, overwrite, read, unpack
 from operations import SMALL_JOURNAL
-from releases import RELEASES, for_each_release, old_server, old_tool
+from releases import RELEASES, for_each_release, levels_from, old_server, old_tool
 from replies import write_all
 
 PAGE = 4096
@@ -355,4 +355,4 @@ if __name__ == "__main__":
         tests.remove(test)
         tests += for_each_release(test, [level for level in RELEASES if level < 5])  # without page checksums
     tests.remove(test_tools_of_earlier_releases_take_a_backup)
-    run_tests(tests + for_each_release(test_tools_of_earlier_releases_take_a_backup, [4, 5, 6]))
+    run_tests(tests + for_each_release(test_tools_of_earlier_releases_take_a_backup, levels_from(4)))

@@ -17,7 +17,7 @@ from clusters import Audited
 from harness import HOLDFASTD, SUITE, Cluster, Conn, at, only_in_full, run_tests, tool, wait_for
 from operations import SMALL, fill, lead
 from relay import Relays
-from releases import LAST_LEVEL, old_server
+from releases import old_server
 from replies import checked_pipeline, error_of, new_user, outcome, pipeline
 from shards import SLOTS, Sharded
 from sql_pages import PAGE_BYTES, Pages, differences, file_of, size_of, to_image
@@ -520,7 +520,7 @@ def test_a_transaction_continues_after_its_slot_has_moved():
 def test_a_cluster_with_an_earlier_release_refuses_pages():
     c = Cluster(2, ["--no-leader-timeout", "1000"])
     old, new = c.nodes
-    old.binary = old_server(LAST_LEVEL)
+    old.binary = old_server(6)
     with c:
         lead(c, new)
         for words in READS + WRITES:

@@ -9,9 +9,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness import HOLDFASTD, Cluster, ReplyError, at, run_tests, tool, wait_for
 from load import INCR, SET, Load
-from releases import ELECTION_TIMEOUT_MS, LAST_LEVEL, NEW_LEVEL, PATIENT, for_each_release, level, old_server
+from releases import (ELECTION_TIMEOUT_MS, PATIENT, finalize, for_each_release, level, level_after_upgrade, levels_from,
+                      old_server)
 from replies import error_of
 from shards import Machines
+
+LEVEL_OF_PATIENCE = 6
 
 
 def is_new(node):
@@ -20,14 +23,14 @@ def is_new(node):
 
 @contextlib.contextmanager
 def patient_cluster(old):
-    """Releases before the last may lack these settings, or need the timeout to replace a killed leader."""
-    with Cluster(3, binary=old_server(old), extra=PATIENT if old == LAST_LEVEL else []) as c:
+    """Releases before 0.4.0 may lack these settings, or need the timeout to replace a killed leader."""
+    with Cluster(3, binary=old_server(old), extra=PATIENT if old >= LEVEL_OF_PATIENCE else []) as c:
         set_election_timeout(c, old, ELECTION_TIMEOUT_MS)
         yield c
 
 
 def set_election_timeout(c, old, ms):
-    if old == LAST_LEVEL:
+    if old >= LEVEL_OF_PATIENCE:
         c.leader().call("CONFIG", "SET", "election-timeout", ms)
         c.settle()
 
@@ -175,10 +178,14 @@ def test_rolling_upgrade_and_no_way_back_after_it(old):
             assert levels == [old] * 3, f"levels {levels} while an old node is a member"
             if old < 4:
                 new_command_is_refused(node, old)
-        assert [level(n) for n in c.nodes] == [NEW_LEVEL] * 3
+        assert [level(n) for n in c.nodes] == [level_after_upgrade(old)] * 3
         for node in c.nodes:
             new_command_works(node, f"new:{node.number}")
         works_through_all(c, "all new")
+        begin = time.monotonic()
+        finalize(c.nodes)
+        changes.append((begin, time.monotonic(), [n.port for n in c.nodes]))
+        works_through_all(c, "finalized")
         load.wait(100)
         ledger = load.stop()
         ledger.verify(*c.nodes)
@@ -261,10 +268,11 @@ def test_old_node_that_never_comes_back_is_replaced(old):
         wait_for("the dead node to be removed", lambda: rest[0].call("HF.MEMBER", "REMOVE", gone.name))
         c.forget(gone)
         c.settle()
-        assert [level(n) for n in rest] == [NEW_LEVEL] * 2
+        assert [level(n) for n in rest] == [level_after_upgrade(old)] * 2
         c.binary = HOLDFASTD
         c.add("fresh")
         assert c.settle().members()["fresh"]["role"] == "voter"
+        finalize(c.nodes)
         load.wait(50)
         ledger = load.stop()
         ledger.verify(*c.nodes)
@@ -285,8 +293,10 @@ def test_whole_cluster_changes_at_once(old):
             node.binary = HOLDFASTD
             node.start()
         c.settle()
-        assert [level(n) for n in c.nodes] == [NEW_LEVEL] * 3
+        assert [level(n) for n in c.nodes] == [level_after_upgrade(old)] * 3
         ledger.verify(*c.nodes)
+        finalize(c.nodes)
+        ledger.verify(c.leader())
         c.same_digest()
 
 
@@ -387,5 +397,5 @@ def shards_need_every_member_upgraded(old):
 
 if __name__ == "__main__":
     run_tests([t for k, v in sorted(globals().items()) if k.startswith("test_") for t in for_each_release(v)] +
-              for_each_release(requests_cross_releases, [4, 5, 6]) +
+              for_each_release(requests_cross_releases, levels_from(4)) +
               for_each_release(shards_need_every_member_upgraded, [5]))

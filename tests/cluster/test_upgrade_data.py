@@ -7,17 +7,17 @@ import subprocess
 
 import tiers
 from archives import Bucket, Directory, start_archive, take_base, wait_archived
-from harness import CLEAN, HOLDFASTD, Cluster, at, run_tests, tool, wait_for
+from harness import CLEAN, HOLDFASTD, Cluster, at, run_tests, wait_for
 from hrana_wire import Stream
 from kafka_clients import (ALTER, BROKER, COMMIT, DESCRIBE, HEARTBEAT, JOIN, SYNC, TOPIC, TRANSACTIONAL, Producer, ask,
                            create, new)
 from kafka_wire import API_VERSIONS, INIT_PRODUCER_ID, Kafka, batch
-from releases import NEW_LEVEL, RELEASES, for_each_release, level, old_server, old_tool
-from replies import error_of, rows
+from releases import HELD_LEVEL, finalize, for_each_release, level, levels_from, old_server, old_tool
+from replies import checked_pipeline, error_of, rows
 from stores import BUCKET, KEY, SECRET
-from tenant_data import OPTIONS as TENANT_OPTIONS, Tenant
+from tenant_data import CHANGED, FAR_SECONDS, KEYS, OPTIONS as TENANT_OPTIONS, Tenant
+from tool_runs import succeed
 
-LEVELS = [known for known in RELEASES if known >= 5]
 SCHEMA = ("CREATE TABLE orders(id INTEGER PRIMARY KEY, note TEXT UNIQUE)",
           "CREATE TABLE lines(parent REFERENCES orders ON DELETE CASCADE)",
           "CREATE VIRTUAL TABLE notes USING fts5(note)",
@@ -153,9 +153,9 @@ def lead(c, node):
     assert c.settle() is node
 
 
-def wait_new_level(c):
+def wait_held_level(c):
     c.settle()
-    assert all(level(node) == NEW_LEVEL for node in c.nodes)
+    assert all(level(node) == HELD_LEVEL for node in c.nodes)
 
 
 def rolling_upgrade(store, old):
@@ -181,13 +181,15 @@ def rolling_upgrade(store, old):
         for node in c.nodes:
             assert level(node) == old
             restart_as(node, HOLDFASTD)
-        wait_new_level(c)
+        wait_held_level(c)
         lead(c, third)
         content.step(second)
         take_base(c)
         assert any("/segments/" in name for name in store.names())
+        finalize(c.nodes)
+        content.step(first)
         content.finish(third)
-        content.check_archive(store, [content.moments[0], content.moments[4], content.moments[-1], wait_archived(c)])
+        content.check_archive(store, [content.moments[0], content.moments[4], *content.moments[-2:], wait_archived(c)])
 
 
 def test_rolling_upgrade_in_a_directory(old):
@@ -214,10 +216,12 @@ def test_the_new_release_applies_the_journal_of_the_old_one(old):
         for node in c.nodes:
             node.binary = HOLDFASTD
             node.start()
-        wait_new_level(c)
+        wait_held_level(c)
         content.step(c.followers()[0])
+        finalize(c.nodes)
+        content.step(c.leader())
         content.finish(c.leader())
-        content.check_archive(store, content.moments[-2:])
+        content.check_archive(store, content.moments[-3:])
 
 
 def test_a_backup_and_an_archive_of_the_old_release_are_restored(old):
@@ -230,16 +234,60 @@ def test_a_backup_and_an_archive_of_the_old_release_are_restored(old):
         subprocess.run([old_tool(old), "backup", *at(node), "--out", backup], check=True, capture_output=True,
                        env=CLEAN)
         node.binary, node.is_alone = HOLDFASTD, True
-        for name, source in ("backup", [backup]), ("archive", [store.url, *store.tool_options]):
+        node.kill()
+        sources = {"backup": [backup], "archive": [store.url, *store.tool_options]}
+        for name, source in sources.items():  # before a restored node adds its own history to the archive
+            succeed("restore", *source, "--dir", f"{c.dir}/{name}", "--peer-address", f"127.0.0.1:{node.peer_port}")
+        for name in sources:
             node.kill()
-            node.dir = os.path.join(c.dir, name)
-            code, _, errors = tool("restore", *source, "--dir", node.dir, "--peer-address",
-                                   f"127.0.0.1:{node.peer_port}")
-            assert code == 0, errors
+            node.dir = f"{c.dir}/{name}"
             node.start()
-            c.settle()
+            wait_held_level(c)
+            content.check(node)
+            wait_archived(c)  # the new history needs a base before the upgrade can be finalized
+            finalize(c.nodes)
             content.check(node)
             content.check_fenced(node)
+
+
+def test_keys_in_sorted_runs_of_the_old_release_expire(old):
+    """The table has an older value of each key, which must not return when the key expires."""
+    def names(kind):
+        return [f"key{n}" for n in range(kind, KEYS, KEYS // CHANGED)]
+
+    def commit(*commands):
+        checked_pipeline(node.conn(), [["MULTI"], *commands, ["EXEC"]])
+        index = int(node.info()["raft_applied_index"])
+        wait_for("a commit", lambda: node.counter("state_durable_index") >= index)
+
+    def wait_deleted(*kinds):
+        gone = [key for kind in kinds for key in names(kind)]
+        wait_for("the deletion of the keys", lambda: node.call("DBSIZE") == KEYS - len(gone))
+        assert node.call("EXISTS", *gone) == 0
+        assert set(checked_pipeline(node.conn(), [["EXPIRETIME", key] for key in names(far)])) == {FAR_SECONDS}
+        assert set(node.call("MGET", *names(far))) == {b"new"}
+        succeed("check", *at(node))
+
+    with Cluster(1, TENANT_OPTIONS, binary=old_server(old)) as c:
+        node, (far, soon, leased, leased_longer) = c.leader(), range(4)
+        leases = {kind: node.call("HF.LEASE", "GRANT", 3600000) for kind in (leased, leased_longer)}
+        for first in range(0, KEYS, 500):
+            commit(*(["SET", f"key{n}", f"the value {n} without an expiry"] for n in range(first, first + 500)))
+        commit(*(["SET", key, "new", "EXAT", FAR_SECONDS] for key in names(far)),
+               *(["HF.LEASE", "ATTACH", lease, key] for kind, lease in leases.items() for key in names(kind)),
+               *(["SET", key, "new", "PX", 2000] for key in names(soon)))
+        node.kill()
+        in_table = succeed("sql", node.state_file(),
+                           f"SELECT count(*) FROM main.keys NOT INDEXED WHERE expires_at = {FAR_SECONDS * 1000}")
+        assert int(in_table) < len(names(far)), "no sorted run has a key that expires"
+        node.binary = HOLDFASTD
+        node.start()
+        wait_held_level(c)
+        node.call("HF.LEASE", "REVOKE", leases[leased])
+        wait_deleted(soon, leased)
+        finalize(c.nodes)
+        node.call("HF.LEASE", "REVOKE", leases[leased_longer])
+        wait_deleted(soon, leased, leased_longer)
 
 
 def test_the_settings_of_topics_wait_for_the_new_level():
@@ -264,7 +312,7 @@ def test_the_settings_of_topics_wait_for_the_new_level():
         c.same_digest()
 
         restart_as(old_node, HOLDFASTD)
-        wait_new_level(c)
+        wait_held_level(c)
         lead(c, new_node)
         wait_for("the default", lambda: old_node.call("CONFIG", "GET", "log.retention.ms")[1] == b"-1")
         k = Kafka(old_node.kafka_port)
@@ -277,5 +325,6 @@ if __name__ == "__main__":
     tests = (test_rolling_upgrade_in_a_directory, test_rolling_upgrade_in_a_bucket,
              test_the_new_release_applies_the_journal_of_the_old_one,
              test_a_backup_and_an_archive_of_the_old_release_are_restored)
-    run_tests([*(each for test in tests for each in for_each_release(test, LEVELS)),
+    run_tests([*(each for test in tests for each in for_each_release(test, levels_from(5))),
+               *for_each_release(test_keys_in_sorted_runs_of_the_old_release_expire, levels_from(7)),
                test_the_settings_of_topics_wait_for_the_new_level])

@@ -9,19 +9,21 @@ import subprocess
 import time
 
 from archives import Directory, status
+from extension import Program, uri
 from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, at, run_tests, wait_for
 from load import Load
-from releases import ELECTION_TIMEOUT_MS, NEW_LEVEL, PATIENT, RELEASES, for_each_release, level, old_server, old_tool
-from replies import error_of
+from releases import (ELECTION_TIMEOUT_MS, HELD_LEVEL, NEW_LEVEL, PATIENT, finalize, for_each_release, level,
+                      levels_from, old_library, old_server, old_tool)
+from replies import error_of, rows
 from shards import Machines, Sharded, format_slots, parse_slots, slot_of
 from tenant_data import OPTIONS, Tenant
 from tenant_sample import Sample
-from tenants import name_in
+from tenants import create, login, name_in, password_of
 from tool_runs import refuse
 
 LEVEL_OF_SHARDS = 6
-LEVEL_OF_RELAY = 7
 LEVEL_OF_TENANTS = 7
+LEVEL_OF_EXTENSION = 7
 
 
 def run(program, *args):
@@ -84,16 +86,22 @@ def lead(c, shard, node):
 
 
 class Content:
-    """A tenant in each shard, and common state."""
+    """Data in each shard, with a tenant if the feature level allows that, and common state."""
 
     def __init__(self, c):
         self.steps, self.samples = 0, []
         self.tenants = [Tenant(c.key_in(shard["id"], "tenant"), c.members_of(shard["id"])[0])
                         for shard in c.listing()["shards"]]
+        if level(c.nodes[0]) >= LEVEL_OF_TENANTS:
+            self.add_realms(c)
 
     def add_realms(self, c):
         """Requires LEVEL_OF_TENANTS."""
-        self.samples = [Sample(c.nodes[0], name_in(c, shard["id"], "realm")) for shard in c.listing()["shards"]]
+        prefix = f"realm{len(self.samples)}-"
+        for shard in c.listing()["shards"]:
+            name = name_in(c, shard["id"], prefix)
+            self.samples.append(Sample(c.nodes[0], name))
+            c.nodes[0].call("ACL", "SETUSER", f"{name}-reader", "on", ">secret", f"tenant={name}", "~step0", "+get")
 
     def homes(self, c):
         """[(tenant, the members of its shard)]"""
@@ -121,21 +129,31 @@ class Content:
                     tenant.check(node)
             for sample in self.samples:
                 sample.check(node)
+                with contextlib.closing(node.conn()) as conn:
+                    wait_for("the reader", lambda name=sample.name: conn.call("AUTH", f"{name}-reader", "secret"))
+                    assert conn.call("GET", "step0") == sample.note(0) and "NOPERM" in error_of(conn, "GET", "step1")
 
     def make_runs(self, c):
         for tenant, members in self.homes(c):
             tenant.make_runs(members)
 
-    def check_restored(self, n, source):
-        """This release restores the current content as n shards, which reach its level and accept writes."""
+    def check_restored(self, n, source, expected_level=HELD_LEVEL):
+        """This release restores the current content as n shards, which reach this level and accept writes."""
         c = Machines(1, processes=n, extra=OPTIONS).with_kafka()
         machine = c.machines[0]
         run(HOLDFAST, "restore", source, "--dir", machine.dir, "--name", machine.name, "--peer-address",
             f"127.0.0.1:{machine.peer_port}")
         with c:
             c.settle_shards(n)
-            wait_levels(c, *[NEW_LEVEL] * n)
+            wait_levels(c, *[expected_level] * n)
             self.check(c.nodes[-1])
+            if expected_level != NEW_LEVEL:
+                if status(machine)["archive"]:
+                    wait_for("the first bases of the new histories", lambda: status(machine)["newest-index"])
+                finalize(c.nodes)
+                self.check(c.nodes[0])
+            for sample in copy.deepcopy(self.samples):
+                sample.check_writable(c.nodes[0])
             for tenant, (home,) in self.homes(c):
                 tenant.check_fenced(home)
                 assert c.nodes[0].call("INCR", tenant.name) == 1
@@ -190,10 +208,15 @@ def rolling_upgrade_under_load(old):
             if old < LEVEL_OF_TENANTS:
                 refuse("upgrade", "tenant", "create", "early", *at(first))
             change_release(machine, HOLDFASTD)
-        wait_levels(c, NEW_LEVEL, NEW_LEVEL)
+        wait_levels(c, HELD_LEVEL, HELD_LEVEL)
         wait_linked(c)
         content.add_realms(c)
         content.step(c, third.nodes[1])
+        content.check(second.nodes[0])
+        begin = time.monotonic()
+        finalize(c.nodes)
+        changes.append((begin, time.monotonic(), [node.port for node in c.nodes]))
+        content.step(c, second.nodes[0])
         for load in loads:
             ledger = load.stop()
             ledger.verify(first.nodes[0], third.nodes[1])
@@ -206,11 +229,11 @@ def rolling_upgrade_under_load(old):
         run(HOLDFAST, "check", *at(first))
         assert len(store.histories()) == 2, "the upgrade began a new history"
         run(HOLDFAST, "archive", "verify", store.url)
-        content.check_restored(2, store.url)
+        content.check_restored(2, store.url, NEW_LEVEL)
 
 
 def each_shard_raises_its_level_and_shard_0_is_last(old):
-    """R207. Each shard has one voter, so it supports the new level as soon as that node is upgraded."""
+    """R207. Each shard has one voter, so it rises to HELD_LEVEL as soon as that node is upgraded."""
     def change_release(node, binary):
         assert node.stop() == 0
         node.binary = binary
@@ -229,28 +252,26 @@ def each_shard_raises_its_level_and_shard_0_is_last(old):
         content = Content(c)
         first, second, third = *c.nodes, c.add_idle("a")
         change_release(second, HOLDFASTD)
-        wait_levels(c, old, NEW_LEVEL)
+        wait_levels(c, old, HELD_LEVEL)
         assert second.call("HF.SESSION", "CLOSE", second.call("HF.SESSION", "OPEN")) == 1
-        if old < LEVEL_OF_TENANTS:
-            refuse("upgrade", "tenant", "create", name_in(c, 1), *at(second))
+        refuse("upgrade", "tenant", "create", name_in(c, 1), *at(second))
         subscriber = second.conn()
         subscriber.call("SUBSCRIBE", "news")
-        if old < LEVEL_OF_RELAY:
-            assert "until all nodes are upgraded" in error_of(second, "CLIENT", "TRACKING", "ON")
+        assert "until all nodes are upgraded" in error_of(second, "CLIENT", "TRACKING", "ON")
 
         # A node of the earlier release can join only the shard that still has its level.
         wait_for("the idle node", lambda: c.listing()["idle"])
         for node in first, second:
             assert "upgrade it first" in error_of(node, "HF.SHARD", "ASSIGN", third.name, 1)
         c.split(parent=0, nodes=[third])
-        wait_levels(c, old, NEW_LEVEL, old)
+        wait_levels(c, old, HELD_LEVEL, old)
         work()
 
         # A leader raises the level directly after its election, so the writes would follow that entry.
         change_release(first, HOLDFASTD)
         work()
-        assert [level(node) for node in c.nodes] == [old, NEW_LEVEL, old]
-        for node in (first, second) if old < LEVEL_OF_TENANTS else ():
+        assert [level(node) for node in c.nodes] == [old, HELD_LEVEL, old]
+        for node in first, second:
             assert "needs feature level 7" in error_of(node, "HF.TENANT", "CREATE", "early", "password")
             refuse("upgrade", "tenant", "create", name_in(c, 1), *at(node))
         backup = os.path.join(c.dir, "backup")
@@ -260,7 +281,7 @@ def each_shard_raises_its_level_and_shard_0_is_last(old):
         change_release(first, HOLDFASTD)
 
         change_release(third, HOLDFASTD)
-        wait_levels(c, *[NEW_LEVEL] * 3)
+        wait_levels(c, *[HELD_LEVEL] * 3)
         wait_for("all shards to count", lambda: all(n.call("PUBSUB", "NUMSUB", "news")[1] == 1 for n in c.nodes))
         assert second.call("CLIENT", "TRACKING", "ON") == "OK"
         run(HOLDFAST, "tenant", "create", "early", *at(second))
@@ -268,7 +289,7 @@ def each_shard_raises_its_level_and_shard_0_is_last(old):
         c.binary = HOLDFASTD
         tenant = content.tenants[1]
         c.split(parent=1, slots=format_slots([slot_of(tenant.name)]))
-        wait_levels(c, *[NEW_LEVEL] * 4)
+        wait_levels(c, *[HELD_LEVEL] * 4)
         work()
 
         assert second.stop() == 0
@@ -298,15 +319,93 @@ def data_backups_and_archives_open(old):
         machine.binary = HOLDFASTD
         machine.start()
         c.settle_shards(2)
-        wait_levels(c, NEW_LEVEL, NEW_LEVEL)
+        wait_levels(c, HELD_LEVEL, HELD_LEVEL)
         content.check(*c.nodes)
         content.step(c, machine)
+        finalize(c.nodes)
+        content.step(c, machine)
+        content.check(*c.nodes)
         assert sync(c) > index and len(store.histories()) == 2
         run(HOLDFAST, "archive", "verify", store.url)
 
         # These come last, because a restored cluster adds its own histories to the archive.
+        content.check_restored(2, store.url, NEW_LEVEL)
         in_backup.check_restored(2, backup)
         in_archive.check_restored(2, archive)
+
+
+def upgrade(c):
+    """For one machine with two shards."""
+    machine, = c.machines
+    assert machine.stop() == 0
+    machine.binary = HOLDFASTD
+    machine.start()
+    c.settle_shards(2)
+
+
+def exports_of_tenants_are_imported(old):
+    """Each import replaces later writes, or creates the tenant in the other shard."""
+    def import_all(prefix):
+        for shard, exported in enumerate(samples):
+            path, clone = os.path.join(c.dir, exported.name), name_in(c, 1 - shard, prefix)
+            copy.copy(exported).step(node)
+            run(HOLDFAST, "tenant", "import", exported.name, path, "--yes", *at(node))
+            exported.check(node)
+            run(HOLDFAST, "tenant", "import", clone, path, "--yes", *at(node))
+            with contextlib.closing(node.conn()) as conn:
+                conn.call("HF.TENANT", "USE", clone)
+                notes = [exported.note(n) for n in range(exported.steps)]
+                assert conn.call("LRANGE", "steps", 0, -1) == notes
+                assert rows(conn, "SELECT note FROM steps ORDER BY n") == [[note] for note in notes]
+
+    with old_machines(1, old) as c:
+        node = c.nodes[0]
+        samples = [Sample(node, name_in(c, shard)) for shard in (0, 1)]
+        for sample in samples:
+            run(old_tool(old), "tenant", "export", sample.name, "--out", os.path.join(c.dir, sample.name), *at(node))
+        upgrade(c)
+        wait_levels(c, HELD_LEVEL, HELD_LEVEL)
+        import_all("held")
+        finalize(c.nodes)
+        import_all("finalized")
+        for sample in samples:
+            sample.check_writable(node)
+
+
+def the_extension_of_the_old_release_keeps_working(old):
+    """One process uses a named database in shard 0 and a tenant in shard 1, with old and with new connections."""
+    def work(stage, n):
+        for (path, conn, prefix), kept in zip(targets, connections):
+            fresh, table = program.connect(path), f"{stage}_rows"
+            kept.script(f"""BEGIN IMMEDIATE; CREATE TABLE {table}(id INTEGER PRIMARY KEY, name TEXT, data);
+                CREATE UNIQUE INDEX {table}_name ON {table}(lower(name));
+                INSERT INTO {table} VALUES (1, 'Ada', randomblob(2000000));
+                INSERT INTO hf_commands(words) VALUES (json_array('INCR', '{{{name}}}')); COMMIT;
+                BEGIN; DELETE FROM {table}; ROLLBACK""")
+            assert conn.call("GET", f"{{{name}}}") == b"%d" % n
+            conn.call("SQL.EXEC", *prefix, f"INSERT INTO {table} SELECT 2, 'Bob', length(data) FROM {table}")
+            assert fresh.value(f"SELECT data FROM {table} WHERE lower(name) = 'bob'") == 2000000
+            assert "UNIQUE" in str(fresh.error(f"INSERT INTO {table}(name) VALUES ('ADA')"))
+            assert kept.value("SELECT count(*) FROM old_rows") == 2 and kept.value("PRAGMA integrity_check") == "ok"
+            assert rows(conn, *prefix, "PRAGMA integrity_check") == [[b"ok"]]
+
+    def connect():
+        return [(uri(name), node.conn(), ["DATABASE", name]),
+                (uri(user=tenant, password=password_of(tenant)), login(node, tenant), [])]
+
+    with old_machines(1, old) as c, Program(c, LD_PRELOAD=old_library(old)) as program:
+        node, name, tenant = c.nodes[0], c.key_in(0), name_in(c, 1)
+        node.call("SQL.DATABASE", "CREATE", name)
+        create(node, tenant)
+        targets = connect()
+        connections = [program.connect(path) for path, _, _ in targets]
+        work("old", 1)
+        upgrade(c)
+        wait_levels(c, HELD_LEVEL, HELD_LEVEL)
+        targets = connect()
+        work("held", 2)
+        finalize(c.nodes)
+        work("finalized", 3)
 
 
 def a_cluster_without_tenants_has_the_same_rows(old):
@@ -338,15 +437,14 @@ def requests_keep_their_limits(old):
     warning = "does not limit the memory of a request"
     for choice in ("CONFIG", "SET", "apply-memory", 0), ("HF.TENANT", "CREATE", "first", "password"):
         with old_machines(1, old) as c:
-            machine, keys = c.machines[0], [c.key_in(0), c.key_in(1)]
+            keys = [c.key_in(0), c.key_in(1)]
             c.call("CONFIG", "SET", "script-steps", 2000000)
-            for _ in "upgrade", "restart":
-                assert machine.stop() == 0
+            for expected in HELD_LEVEL, NEW_LEVEL:  # the second start is a restart
+                if expected == NEW_LEVEL:
+                    finalize(c.nodes)
                 before = c.nodes[1].log_text().count(warning)
-                machine.binary = HOLDFASTD
-                machine.start()
-                wait_levels(c, NEW_LEVEL, NEW_LEVEL)
-                c.settle_shards(2)
+                upgrade(c)
+                wait_levels(c, expected, expected)
                 for node, key in zip(c.nodes, keys):
                     assert node.call("EVAL", script, 1, key) == 1
                     assert node.info("stats")["apply_memory"] == "0"
@@ -358,7 +456,13 @@ def requests_keep_their_limits(old):
 
 
 if __name__ == "__main__":
-    with_shards = [known for known in RELEASES if known >= LEVEL_OF_SHARDS]
-    tests = (rolling_upgrade_under_load, each_shard_raises_its_level_and_shard_0_is_last,
-             data_backups_and_archives_open, a_cluster_without_tenants_has_the_same_rows, requests_keep_their_limits)
-    run_tests([each for test in tests for each in for_each_release(test, with_shards)])
+    with_shards = levels_from(LEVEL_OF_SHARDS)
+    below_the_hold = [known for known in with_shards if known < HELD_LEVEL]
+    tests = {rolling_upgrade_under_load: with_shards,
+             each_shard_raises_its_level_and_shard_0_is_last: below_the_hold,
+             data_backups_and_archives_open: with_shards,
+             exports_of_tenants_are_imported: levels_from(LEVEL_OF_TENANTS),
+             the_extension_of_the_old_release_keeps_working: levels_from(LEVEL_OF_EXTENSION),
+             a_cluster_without_tenants_has_the_same_rows: with_shards,
+             requests_keep_their_limits: below_the_hold}
+    run_tests([each for test, levels in tests.items() for each in for_each_release(test, levels)])
