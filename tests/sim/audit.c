@@ -451,11 +451,13 @@ static bool find_shard(struct sim *s, struct request *r, bool is_write)
 
     for (unsigned i = 0; i < s->n_shards; i++) {
         struct shard *sh = s->shards[i];
+        /* The leader answers a query of a deferred transaction from its snapshot, which is older than the request. */
+        bool has_entry = is_write && !(index <= r->delivered[i] && continues_sql_transaction(r));
 
         if (index > sh->fork_index && index <= hf_model_index(sh->model) &&
             (r->slot == HF_SLOT_NONE
                  ? hf_model_commands(sh->model, r->sum) != NULL
-                 : may_run(sh, r->slot, index - is_write) || (!is_write && was_awaited(sh, r->slot, index)))) {
+                 : may_run(sh, r->slot, index - has_entry) || (!has_entry && was_awaited(sh, r->slot, index)))) {
             r->shard = sh;
             return true;
         }
