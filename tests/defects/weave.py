@@ -27,7 +27,7 @@ import tempfile
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 sys.path.insert(0, str(HERE))
-from catalogue import DEFECTS, RULES_WITH_DEFECTS  # noqa: E402
+from catalogue import DEFECTS, EXEMPT, FIRST_ACCOUNTED_RULE, RULES_WITH_DEFECTS  # noqa: E402
 from defects import Defect, Edit, as_c, names_in, number  # noqa: E402
 
 HEADER = """/* defect.h: switches of seeded defects (made by tests/defects/weave.py; never part of a release). */
@@ -201,6 +201,17 @@ def faults_of_catalogue():
         yield f"only {len(DEFECTS)} defects"
 
 
+def unaccounted_rules(files):
+    """A new rule must come with a defect, or with the reason why it needs none."""
+    rules = set(re.findall(r"\*\*(R\d+)\*\*", files["docs/internals/rules.md"].decode()))
+    broken = {rule for d in DEFECTS for rule in d.rules}
+    for rule in sorted(rules - broken - EXEMPT.keys()):
+        if int(rule[1:]) >= FIRST_ACCOUNTED_RULE:
+            yield f"{rule}: no defect breaks it, and it is not exempt"
+    for rule in sorted(EXEMPT.keys() - (rules - broken)):
+        yield f"{rule}: it is exempt, but has a defect or does not exist"
+
+
 def missing_cases(files):
     """Scripted cases that are named and not there."""
     text = "\n".join(body.decode(errors="replace") for path, body in files.items()
@@ -290,7 +301,7 @@ def main():
     except Misfit as wrong:
         sys.exit(str(wrong))
     if args.check:
-        wrong = [*faults_of_weaving(files), *faults_of_catalogue(), *missing_cases(files),
+        wrong = [*faults_of_weaving(files), *faults_of_catalogue(), *unaccounted_rules(files), *missing_cases(files),
                  *compile_errors(files, woven)]
         if wrong:
             sys.exit("\n".join(wrong))
