@@ -47,6 +47,7 @@ LOAD_SECONDS = 15
 NOTHING = "nothing"
 # Kills a test's process group when this script is killed. Otherwise a test that hangs by its defect would never end.
 TIED = ["setpriv", "--pdeathsig", "ALRM", "timeout", "--signal", "KILL", "infinity"]
+SIMULATED = ("src/common/", "src/raft/", "src/storage/", "src/machine/", "src/shard/", "src/front/local/")
 # The columns, and the folders besides src and include on which their programs depend.
 PARTS = {
     "cases": ("tests/schedules/", "tests/sim/", "tests/unit/", "tests/golden/", "tests/cluster/", "tests/clients/",
@@ -54,6 +55,12 @@ PARTS = {
     "sim": ("tests/sim/",),
     "jepsen": ("tests/jepsen/",),
 }
+
+
+def is_simulated(d):
+    """Whether the simulator contains any code that the defect changes."""
+    return d is None or any(e.file.startswith(SIMULATED) for o in DEFECTS for e in o.edits
+                            if d.id in weave.names_in(e.new))
 
 
 def run(cmd, seconds, **env):
@@ -208,7 +215,7 @@ def cell_of_cases(cases, d):
 
 def line_of(results, name, d):
     cases, sim, jepsen = (results.get(name, part) for part in ("cases", "sim", "jepsen"))
-    clusters = f"{sim['failed']} of {sim['ran']}" if sim else "?"
+    clusters = f"{sim['failed']} of {sim['ran']}" if sim else "?" * is_simulated(d)
     load = ""
     if jepsen:
         said = f"{jepsen['said'].replace('|', '/')}, {jepsen['seconds']} s"
@@ -301,7 +308,7 @@ def parts_for(args, d):
         return ["jepsen"] if d is None or d.jepsen else []
     if args.named:
         return cases or (["jepsen"] if d and d.jepsen else [])
-    return [part for part in (*cases, "sim") if args.part in (None, part)]
+    return [part for part in (*cases, *["sim"] * is_simulated(d)) if args.part in (None, part)]
 
 
 def targets_for(build, todo):
