@@ -177,9 +177,16 @@ def test_the_server_and_the_tool_find_the_same_losses():
             assert node.call("GET", whole) == b"1"
             said = migrate(node, whole, statements)
             assert "its trigger capture" in said and "1 trigger lost" in said, said
-            node.wait_log(f"database={apart} table=")
         assert [lost(node, name) for name in (apart, nested, whole)] == [["capture"] * loses] * 3, statements
         assert node.call("SQL.QUERY", "DATABASE", whole, "SELECT name FROM holdfast_migrations")[3] == [[b"1"]]
+
+
+def test_a_loss_is_logged():
+    """The log limits the rate of this message, so the node must have reported no other loss."""
+    with Cluster(1) as c:
+        name = create(c.leader())
+        execute(c.leader(), name, *REBUILD)
+        c.leader().wait_log(f"database={name} table=")
 
 
 def test_the_tool_follows_savepoints():
