@@ -1,6 +1,7 @@
 /* clock.c: checks durations by comparing the leader's clock with simulated time. They may differ only by the drift of
  * boot clocks and by message delays, regardless of wall clocks and leader changes. A new leader may restart the count,
- * or continue an earlier leader's clock, only if no node that had been counting was left when it took over. */
+ * or continue an earlier leader's clock, only if no node that had been counting was left when it took over. It
+ * may also miss a restarted count that has stamped no committed entry, because no voter needs to have heard of that. */
 #include "sim/sim.h"
 
 #include <inttypes.h>
@@ -40,15 +41,16 @@ static void check_shard(struct sim *s, struct shard *sh)
     uint64_t now = hf_sim_now_ms(s), term = 0, from;
     int64_t passed, counted, unstamped_ms;
     struct node *leader = NULL;
+    bool has_heard = false;
     bool is_new = false, is_known = false; /* the clock that was the cluster's, by somebody */
 
     count_pauses(s, sh);
     for (unsigned i = 0; i < s->n_all; i++) {
         struct node *n = &s->nodes[i];
         const struct hf_consensus *c = n->node && n->shard == sh ? hf_replica_consensus(n->node) : NULL;
-        bool has_counted = n->counts_since == n->starts;
+        bool has_counted = n->counts_since == n->starts, had_clock = n->clock_from >= sh->clock_from;
 
-        is_known |= c && has_counted && n->clock_from >= sh->clock_from;
+        is_known |= c && has_counted && had_clock;
         if (!c || !hf_sim_is_up(n) || hf_propose_cluster_clock(hf_replica_proposer(n->node), &from) == 0)
             continue;
         n->counts_since = n->starts;
@@ -59,10 +61,11 @@ static void check_shard(struct sim *s, struct shard *sh)
         term = hf_consensus_term(c);
         leader = n;
         is_new = !has_counted;
+        has_heard = had_clock;
     }
     if (!leader || term < sh->clock_term)
         return;
-    is_new |= term > sh->clock_term && !is_known;
+    is_new |= term > sh->clock_term && (!is_known || (!has_heard && !sh->has_stamped));
     if (term > sh->clock_term) {
         sh->paused_in_changes_ms += sh->paused_ms;
         sh->paused_ms = 0;
@@ -75,11 +78,13 @@ static void check_shard(struct sim *s, struct shard *sh)
         sh->paused_ms = unstamped_ms > 0 ? unstamped_ms : 0;
     if (is_new || sh->clock_began_ms == 0) {
         sh->paused_in_changes_ms = 0;
+        sh->has_stamped = false;
         sh->clock_began_ms = now;
         sh->clock_began_at = counted;
         return;
     }
     counted -= sh->clock_began_at;
+    sh->has_stamped |= unstamped_ms <= counted;
     passed = (int64_t)(now - sh->clock_began_ms);
     if (counted > passed + passed * DRIFT_PER_MILLE / 1000 + AHEAD_MS)
         hf_sim_complain(s, "the cluster's clock is ahead: it counted %" PRId64 " ms in %" PRId64 " at node %u", counted,

@@ -262,6 +262,7 @@ struct shard {
     int64_t clock_began_at;
     uint64_t clock_began_ms, clock_term;
     uint64_t clock_from; /* the term of the leader whose clock was read */
+    bool has_stamped;    /* a leader has applied an entry from after that reading */
     /* The time for which some node was paused: since the last entry, and in all leader changes since that reading. */
     int64_t paused_ms, paused_in_changes_ms;
     uint64_t clock_checked_ms;
