@@ -61,9 +61,10 @@ static int list(struct upgrade *u)
     (void)hf_tool_send(u->tool, &r, HF_TOOL_ALWAYS);
     l = hf_listing_parse(r.replies[0]);
     code = l ? HF_TOOL_OK : r.exit == HF_TOOL_NO_SERVER ? r.exit : HF_TOOL_FAILED;
-    if (!l && (r.replies[0] || *u->tool->client.why))
-        hf_tool_error("cannot list the members: %s",
-                      hf_tool_is_error(r.replies[0], NULL) ? r.replies[0]->str : u->tool->client.why);
+    if (!l && r.replies[0])
+        hf_tool_error("cannot list the members: %s", r.replies[0]->str ? r.replies[0]->str : "unexpected reply");
+    else if (!l && *u->tool->client.why) /* otherwise the client has printed it */
+        hf_tool_error("cannot list the members: %s", u->tool->client.why);
     hf_tool_request_free(&r);
     if (!l)
         return code;
