@@ -96,11 +96,11 @@ START_TEST(test_s09_no_answer_tells_the_shape_of_a_tree)
 }
 END_TEST
 
-static bool has_newest_level(struct sim *s, void *data)
+static bool has_upgraded_level(struct sim *s, void *data)
 {
     (void)data;
     for (unsigned i = 0; i < s->n; i++)
-        if (hf_state_level(hf_replica_state(s->nodes[i].node)) != HF_LEVEL_MAX)
+        if (hf_state_level(hf_replica_state(s->nodes[i].node)) != HF_LEVEL_AUTOMATIC)
             return false;
     return true;
 }
@@ -132,7 +132,7 @@ START_TEST(test_s10_a_long_string_changes_its_form_after_the_upgrade)
         story_start(s, &s->nodes[i]);
         story_leader(s, NULL, 8000);
     }
-    story_wait(s, has_newest_level, NULL, 8000, "newest level");
+    story_wait(s, has_upgraded_level, NULL, 8000, "level of an upgraded cluster");
     check_form(s, HF_TYPE_STRING);
     ck_assert_str_eq(story_ask_at(s, story_leader(s, NULL, 8000), "APPEND long y"), "70002");
     check_form(s, HF_TYPE_LONG);
