@@ -1,4 +1,4 @@
-"""Defects that a too generous allowance of the simulator would hide: slow copies, failed SQL and a lagging clock."""
+"""Defects that a too generous allowance of the simulator would hide: slow copies, failed reads and a lagging clock."""
 from defects import defect
 
 RUN = "src/storage/engine/run.c"
@@ -34,3 +34,8 @@ defect("cluster-clock-runs-slow", "R4", "the cluster's clock counts only half of
        ("src/shard/propose/clock.c", "    return c->base_us + (int64_t)(boot_us - c->base_boot_us);",
         "    return c->base_us + (int64_t)(boot_us - c->base_boot_us) / ($cluster-clock-runs-slow ? 2 : 1);"),
        case="schedules test_an_idle_lock_keeps_its_time_when_leadership_moves")
+
+defect("remote-segment-not-found", "", "a fetch does not find a segment that only the tier has",
+       ("src/shard/tier/read.c", "    } else if (!run->is_found) {",
+        "    } else if (!run->is_found || $remote-segment-not-found) {"),
+       case="schedules test_a_reader_of_single_records_fetches_each_block_once")
