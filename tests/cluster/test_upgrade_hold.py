@@ -149,7 +149,8 @@ def test_the_last_release_opens_all_that_was_written_during_the_hold():
         c.same_digests()
         run_old("check", *at(first))
         run_old("archive", "verify", store.url)
-        for run, source in (run_old, backup), (run_old, store.url), (succeed, backup):
+        # The archive comes first, because a restored cluster adds its own history to it.
+        for run, source in (run_old, store.url), (run_old, backup), (succeed, backup):
             with restored(run, 1, source) as node:
                 content.check(node)
         first.call("HF.TENANT", "DROP", "a")
@@ -204,7 +205,7 @@ def test_r800_a_split_keeps_the_hold():
         crash_and_start(c, old_server(LAST_LEVEL))
         content.check(c.nodes[2])
         run_old("check", *at(c.nodes[0]))
-        for source in backup, store.url:
+        for source in store.url, backup:  # a restored cluster adds its own history to the archive
             with restored(run_old, 3, source) as node:
                 content.check(node)
 
