@@ -35,6 +35,9 @@ defect("repeated-end-succeeds-at-once", "R311", "a repeated EndTxn does not wait
         "    *shards = $repeated-end-succeeds-at-once && was_ended ? 0 : t.shards;\n"),
        (COMMANDS, "    bool is_commit = hf_payload_int64(in) != 0;\n",
         "    bool is_commit = hf_payload_int64(in) != 0, was_ended = t.state != HF_TRANSACTION_OPEN;\n"),
+       (COMMANDS, "        hf_transaction_await_commits(cx, &t, new_shards);\n",
+        "        if (!($repeated-end-succeeds-at-once && was_ended))\n"
+        "            hf_transaction_await_commits(cx, &t, new_shards);\n"),
        case=REPEATED)
 
 defect("repeated-add-succeeds-at-once", "R311", "a repeated AddPartitionsToTxn does not wait for the partition's shard",

@@ -47,7 +47,12 @@ defect("change-before-own-term-entry", "R6", "a change of the members before an 
 defect("change-without-quorum", "R32", "a change of the members that leaves no connected majority",
        (OPERATE, "    if (reachable <= voters / 2) {",
         "    if (reachable <= voters / 2 && !$change-without-quorum) {"),
+       (OPERATE, "    if (ready <= voters / 2 &&",
+        "    if (!$change-without-quorum && !$change-waits-for-a-copy && ready <= voters / 2 &&"),
        case="schedules test_r32_a_change_leaves_a_majority_that_is_there")
+
+defect("change-waits-for-a-copy", "R32", "a change of the members leaves a majority that waits for a copy",
+       case="schedules test_r32_a_change_leaves_a_majority_that_needs_no_copy")
 
 defect("joined-before-its-commit", "R19", "a node hears that it was let in before that is committed",
        (OPERATE, " : \"a node\", edit.id);\n    if (!submit_edit(c, &edit, why, sizeof why))\n"
