@@ -91,15 +91,21 @@ class Cases:
         self.without_defect = functools.cache(lambda program, test: self.passes(program, test, ""))
 
     def passes(self, program, test, defect):
+        code, out = self.run(program, test, defect)
+        is_passed = code == 0 and (defect != "" or not re.search(r"(?m)^skip ", out))
+        if not is_passed and defect == "":
+            print(*(f"     {line}" for line in out.splitlines()), sep="\n", flush=True)
+        return is_passed
+
+    def run(self, program, test, defect):
         if not is_suite(program):
             path = next(p for p in (self.build / "tests").rglob(program) if p.is_file())
             return run([path], PROGRAM_SECONDS, CK_FORK="yes", CK_DEFAULT_TIMEOUT=str(TEST_SECONDS),
-                       HF_TEST_NAME=test, HOLDFAST_DEFECT=defect)[0] == 0
+                       HF_TEST_NAME=test, HOLDFAST_DEFECT=defect)
         [script] = [word for word in self.suites[program].command if word.endswith(".py")]
         env = tasks.environment(suites.jobs_of(self.suites[program])[0], is_short=False, folder=self.build)
         env["HOLDFAST_DEFECT"] = defect
-        code, out = run([sys.executable, weave.ROOT / script, test], PROGRAM_SECONDS, **env)
-        return code == 0 and (defect != "" or not re.search(r"(?m)^skip ", out))
+        return run([sys.executable, weave.ROOT / script, test], PROGRAM_SECONDS, **env)
 
     def problems(self, d):
         found = []
