@@ -5,7 +5,7 @@
 
 struct holder {
     struct hf_table_link link;
-    uint64_t amount;
+    uint64_t user, amount;
 };
 
 struct hf_fair_user {
@@ -33,6 +33,7 @@ void hf_tally_add(struct hf_tally *t, uint64_t user, int64_t amount)
     h = hf_table_find(&t->users, hash_of(user));
     if (h == NULL) {
         h = hf_calloc(1, sizeof *h);
+        h->user = user;
         hf_table_add(&t->users, &h->link, hash_of(user));
     }
     HF_ASSERT((int64_t)h->amount + amount >= 0);
@@ -66,6 +67,17 @@ uint64_t hf_tally_largest(const struct hf_tally *t, uint64_t except)
         if (h->amount > largest && h->link.hash != hash_of(except))
             largest = h->amount;
     return largest;
+}
+
+uint64_t hf_tally_top(const struct hf_tally *t)
+{
+    const struct holder *top = hf_table_first(&t->users);
+
+    HF_ASSERT(top != NULL);
+    for (const struct holder *h = top; h != NULL; h = hf_table_next(&t->users, &h->link))
+        if (h->amount > top->amount)
+            top = h;
+    return top->user;
 }
 
 void hf_tally_clear(struct hf_tally *t)

@@ -17,6 +17,8 @@ void hf_tally_add(struct hf_tally *t, uint64_t user, int64_t amount);
 uint64_t hf_tally_of(const struct hf_tally *t, uint64_t user);
 /* Returns the largest amount of a user other than `except`, or 0. It visits all users. */
 uint64_t hf_tally_largest(const struct hf_tally *t, uint64_t except);
+/* Returns the user that holds the most. The tally must not be empty. It visits all users. */
+uint64_t hf_tally_top(const struct hf_tally *t);
 void hf_tally_clear(struct hf_tally *t);
 
 /* The items of one user are adjacent, and the users are in the order of their turns. A zeroed queue is empty. */

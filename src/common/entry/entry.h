@@ -128,6 +128,8 @@ enum hf_level {
     HF_LEVEL_TENANTS = 7,      /* tenants and their realms; more than 10,000 users */
     HF_LEVEL_PAGES = 7,        /* SQL.PAGES: programs that run SQLite themselves read and commit pages */
     HF_LEVEL_AUTOMATIC = 7,    /* an upgraded cluster stays here, so that it can return, until it is finalized */
+    HF_LEVEL_WORK = 8,         /* a request has a budget of work; corrected counts of work, and faster algorithms */
+    HF_LEVEL_SHARES = 8,       /* tenants have shares of expiry and of the disk; offsets count towards their size */
     HF_LEVEL_MAX = 8           /* what this release supports */
 };
 

@@ -18,6 +18,13 @@ static uint64_t hash_of_realm(uint64_t realm)
     return hf_hash64(&realm, sizeof realm, 0);
 }
 
+uint64_t hf_tenants_account(const struct hf_rights_user *u)
+{
+    if (u == NULL)
+        return 0;
+    return u->tenant != NULL ? ~u->tenant->link.hash : u->link.hash;
+}
+
 static struct hf_rights_tenant *find_any(const struct hf_rights *r, struct hf_slice name)
 {
     struct hf_rights_tenant *t = hf_table_find(&r->tenants, hash_of_name(name));

@@ -37,6 +37,10 @@ struct hf_rights_tenant *hf_tenants_of_realm(const struct hf_rights *r, uint64_t
 struct hf_rights_tenant *hf_tenants_next(const struct hf_rights *r, const struct hf_rights_tenant *t);
 uint32_t hf_tenants_count(const struct hf_rights *r);
 
+/* The number under which the pools of a node (base/shares.h) count what a user holds. All users of a tenant have the
+ * same one. NULL stands for the node itself, whose account is 0. */
+uint64_t hf_tenants_account(const struct hf_rights_user *u);
+
 /* Holds the tenant of this valid name, which need not exist. */
 struct hf_rights_tenant *hf_tenants_hold(struct hf_rights *r, struct hf_slice name);
 void hf_tenants_release(struct hf_rights_tenant *t); /* NULL is allowed */

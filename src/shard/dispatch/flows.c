@@ -26,15 +26,9 @@ void hf_flows_unbind(struct hf_lane *lane)
         hf_flows_release(lane->turn.sharer);
 }
 
-/* The users of a tenant have one share together. */
-static uint64_t sharer_of(const struct hf_rights_user *user)
-{
-    return user->tenant ? ~hf_dispatch_hash(hf_tenants_name(user->tenant)) : hf_dispatch_hash(hf_rights_name(user));
-}
-
 void hf_flows_bind(struct hf_lane *lane, struct hf_rights_user *user)
 {
-    uint64_t hash = user ? sharer_of(user) : 0;
+    uint64_t hash = hf_tenants_account(user);
     struct sharer *s = hf_table_find(&lane->d->turns.sharers, hash);
 
     if (s == NULL) {

@@ -31,6 +31,7 @@ START_TEST(test_users_take_turns)
     for (uint64_t user = 0; user < 3; user++)
         hf_tally_add(&held, user, user == 1 ? 5 : 2);
     ck_assert(held.total == 9 && hf_tally_largest(&held, 0) == 5 && hf_tally_largest(&held, 1) == 2);
+    ck_assert_uint_eq(hf_tally_top(&held), 1);
     hf_fair_prefer_least(&q, &held);
     ck_assert_str_eq(order_of(&q), "521403");
     hf_tally_add(&held, 0, -2);
