@@ -1,6 +1,7 @@
-/* meter.c: applies random requests with random values of apply-memory to two stores that differ in everything local:
- * cache, shape of trees, commits, and whether replies are wanted. They must count the same bytes and reach the same
- * digest (R371), and a refused request must leave no trace (R370). Arguments: [first seed] [number of seeds]. */
+/* meter.c: applies random requests with random values of apply-memory and apply-steps to two stores that differ in
+ * everything local: cache, shape of trees, commits, and whether replies are wanted. They must count the same bytes and
+ * steps, and reach the same digest (R371, R820), and a refused request must leave no trace (R370). Arguments: [first
+ * seed] [number of seeds]. */
 #include "apply/apply.h"
 #include "base/mem.h"
 #include "command/budget.h"
@@ -75,6 +76,19 @@ static const char *const commands[] = {
     "XACK x# g# 1-# 1-#",
     "XTRIM x# MAXLEN 2",
     "COPY x# x# REPLACE",
+    "KEYS ?#",
+    "HGETALL h#",
+    "HRANDFIELD h# -9",
+    "SINTER t# t#",
+    "LRANGE l# 0 -1",
+    "LPOS l# N",
+    "ZRANGE z# N N BYSCORE",
+    "ZUNION 2 z# z#",
+    "XRANGE x# - +",
+    "DUMP z#",
+    "PFCOUNT p# p#",
+    "PUBLISH c# E",
+    "EVAL_RO return(redis.call('LRANGE','l#',0,-1)) 0",
     "HF.PRODUCE topic# VALUE E",
     "HF.LEASE GRANT 100000",
     "SCRIPT FLUSH",
@@ -86,7 +100,7 @@ static const char *const commands[] = {
 
 static struct hf_prng prng;
 static struct hf_store *stores[2];
-static uint64_t seed, counted[2], n_refused;
+static uint64_t seed, counted[2], n_refused, n_over_steps;
 static struct hf_slice words[WORDS_MAX];
 static uint32_t n_words;
 
@@ -97,7 +111,8 @@ struct hf_meter __wrap_hf_store_swap_meter(struct hf_store *s, struct hf_meter n
     struct hf_meter old = __real_hf_store_swap_meter(s, next);
 
     if (old.limit_bytes != 0 && next.limit_bytes == 0)
-        counted[s == stores[1]] += old.bytes;
+        counted[s == stores[1]] +=
+            hf_meter_is_over_steps(&old) ? old.steps : old.bytes + (old.limit_steps != 0 ? old.steps << 32 : 0);
     return old;
 }
 
@@ -164,6 +179,11 @@ static void add_request(void)
     }
 }
 
+static bool has_text(const struct hf_apply_result *result, const char *text)
+{
+    return memmem(result->replies.buf.data, result->replies.buf.len, text, strlen(text)) != NULL;
+}
+
 static void apply_to_both(struct hf_plan *plan)
 {
     const struct hf_store_meta *meta = hf_store_meta(stores[0]);
@@ -172,6 +192,7 @@ static void apply_to_both(struct hf_plan *plan)
     struct hf_log_entry *e;
     uint8_t before[sizeof meta->digest];
     char why[512];
+    bool is_over_steps;
 
     memcpy(before, meta->digest, sizeof before);
     hf_entry_begin(&writer);
@@ -186,7 +207,9 @@ static void apply_to_both(struct hf_plan *plan)
     require(hf_store_size(stores[0]).bytes == hf_store_size(stores[1]).bytes, "the sizes differ");
     if (!result.replies.buf.data)
         fail("no reply");
-    if (memmem(result.replies.buf.data, result.replies.buf.len, HF_ERR_BUDGET, strlen(HF_ERR_BUDGET))) {
+    is_over_steps = has_text(&result, HF_ERR_STEPS);
+    n_over_steps += is_over_steps;
+    if (is_over_steps || has_text(&result, HF_ERR_BUDGET)) {
         require(memcmp(meta->digest, before, sizeof before) == 0, "a refused request had an effect");
         n_refused++;
     }
@@ -232,6 +255,7 @@ static void remove_files(const char *path)
 static void run_seed(const char *dir)
 {
     char paths[2][128], why[512];
+    bool has_steps = seed / 2 % 2 != 0;
 
     hf_prng_seed(&prng, seed);
     for (unsigned i = 0; i < 2; i++) {
@@ -241,9 +265,12 @@ static void run_seed(const char *dir)
         require(hf_store_open(&config, NULL, &stores[i], why, sizeof why) == 0, why);
     }
     hf_store_shrink_nodes(stores[1], NODE_BYTES_MIN + below(2000));
-    run_with_number("_level", HF_LEVEL_BUDGET);
+    run_with_number("_level", has_steps ? HF_LEVEL_WORK : HF_LEVEL_BUDGET);
     for (unsigned i = 0; i < ROUNDS; i++) {
-        run_with_number("_setting " HF_SETTING_BUDGET, 1 + below(2048u << below(13)));
+        run_with_number("_setting " HF_SETTING_BUDGET,
+                        1 + below(2048u << (has_steps && below(2) == 0 ? 16 : below(13))));
+        if (has_steps)
+            run_with_number("_setting " HF_SETTING_STEPS, 1 + below(256u << below(14)));
         add_request();
         run_words();
         if (below(2) == 0)
@@ -269,6 +296,7 @@ int main(int argc, char **argv)
         run_seed(dir);
     rmdir(dir);
     require(n_refused > n * ROUNDS / 20 && n_refused < n * ROUNDS / 2, "too few or too many requests were refused");
+    require(n < 4 || n_over_steps > n * ROUNDS / 40, "too few requests exceeded their steps");
     printf("%" PRIu64 " seeds passed; %" PRIu64 " requests were refused\n", n, n_refused);
     return 0;
 }

@@ -190,6 +190,13 @@ static bool match_element(struct hf_slice p, size_t *i, uint8_t c, bool nocase)
 
 bool hf_glob_match(struct hf_slice pattern, struct hf_slice s, bool nocase)
 {
+    uint64_t left = UINT64_MAX;
+
+    return hf_glob_match_within(pattern, s, nocase, &left);
+}
+
+bool hf_glob_match_within(struct hf_slice pattern, struct hf_slice s, bool nocase, uint64_t *left)
+{
     size_t i = 0, j = 0;
     size_t star_i = 0, star_j = 0; /* where to go on after a mismatch: one more byte for the last '*' */
     bool has_star = false;
@@ -198,6 +205,7 @@ bool hf_glob_match(struct hf_slice pattern, struct hf_slice s, bool nocase)
      * could only move the rest to the right. This bounds the work to pattern * string. */
     while (j < s.len) {
         if (i < pattern.len && pattern.ptr[i] == '*') {
+            *left -= hf_min_u64(*left, i - star_i + 1);
             has_star = true;
             star_i = ++i;
             star_j = j;
@@ -207,12 +215,14 @@ bool hf_glob_match(struct hf_slice pattern, struct hf_slice s, bool nocase)
             j++;
             continue;
         }
-        if (!has_star)
+        *left -= hf_min_u64(*left, i - star_i + 1);
+        if (!has_star || *left == 0)
             return false;
         i = star_i;
         j = ++star_j;
     }
     while (i < pattern.len && pattern.ptr[i] == '*')
         i++;
+    *left -= hf_min_u64(*left, i - star_i);
     return i == pattern.len;
 }

@@ -47,6 +47,8 @@ bool hf_is_lower_hex(struct hf_slice text);
 
 /* Redis' glob (stringmatchlen): * ? [a-c] [^x] \x. Iterative, bounded work: O(pattern * string). */
 bool hf_glob_match(struct hf_slice pattern, struct hf_slice s, bool nocase);
+/* The same, and subtracts the bytes of the pattern that it has read from *left. It gives up when that reaches 0. */
+bool hf_glob_match_within(struct hf_slice pattern, struct hf_slice s, bool nocase, uint64_t *left);
 
 /* Whether a queue that holds `queued` of at most `max` bytes accepts another item. An item counts as at most half of
  * `max`; otherwise a steady flow of small items could starve a large one. */

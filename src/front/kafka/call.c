@@ -144,7 +144,8 @@ static void fail_for(struct hf_kafka_flight *f, enum hf_outcome outcome, struct 
     }
     if (outcome == HF_OUTCOME_REPLIED && is_transient(message))
         outcome = f->n_repeats != 0 ? HF_OUTCOME_UNKNOWN : HF_OUTCOME_OVERLOADED;
-    if (outcome == HF_OUTCOME_REPLIED && hf_has_prefix_str(message, HF_ERR_BUDGET))
+    if (outcome == HF_OUTCOME_REPLIED &&
+        (hf_has_prefix_str(message, HF_ERR_BUDGET) || hf_has_prefix_str(message, HF_ERR_STEPS)))
         outcome = HF_OUTCOME_TOO_LARGE;
     if (outcome == HF_OUTCOME_NEEDS_LEVEL && hf_kafka_may_warn(f->conn->kafka))
         HF_LOG_WARN("kafka", "request refused: topics need a higher feature level", "client=%" PRIu64 " addr=%s",

@@ -245,6 +245,9 @@ static void put_stats(struct info *info)
     put(info, "tracking_total_prefixes", gauge(info, HF_METRIC_TRACKED_PREFIXES, HF_METRIC_TRACKED_PREFIXES_HELP));
     put(info, "apply_memory", gauge(info, HF_METRIC_BUDGET, HF_METRIC_BUDGET_HELP));
     put(info, "apply_refusals", counter(info, HF_METRIC_OVER_BUDGET, HF_METRIC_OVER_BUDGET_HELP));
+    put(info, "apply_steps", gauge(info, HF_METRIC_STEPS_LIMIT, HF_METRIC_STEPS_LIMIT_HELP));
+    put(info, "work_steps_total", counter(info, HF_METRIC_STEPS, HF_METRIC_STEPS_HELP));
+    put(info, "work_refusals", counter(info, HF_METRIC_OVER_STEPS, HF_METRIC_OVER_STEPS_HELP));
     put(info, "scripts_slow", counter(info, HF_METRIC_SLOW_SCRIPTS, HF_METRIC_SLOW_SCRIPTS_HELP));
     put(info, "scripts_ended", counter(info, HF_METRIC_ENDED_SCRIPTS, HF_METRIC_ENDED_SCRIPTS_HELP));
     put(info, "total_error_replies", counter(info, HF_METRIC_ERRORS, "Error replies to clients"));

@@ -134,6 +134,7 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
         if (!hf_reader_done(&in)) {
             snprintf(why, why_size, "entry %" PRIu64 ": command %u (%s) has a malformed payload", e->index, position,
                      command->name);
+            hf_budget_end(&cx.budget);
             return HF_E_CORRUPT;
         }
         if (result) {
@@ -142,6 +143,7 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
             result->end[result->n++] = (uint32_t)out->buf.len;
         }
     }
+    hf_budget_end(&cx.budget);
     note_position(notes, position);
     current_set_command(notes->current, e, 0);
     hf_topic_end_entry(&cx);

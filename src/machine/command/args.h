@@ -113,6 +113,15 @@ bool hf_read_is_too_long(struct hf_read_ctx *cx, const struct hf_reply *out, siz
  * the handler must return at once, and its reply is discarded. */
 bool hf_read_has_all(struct hf_read_ctx *cx, uint64_t n_steps);
 
+/* Returns the steps for sorting n elements that have so many bytes together. */
+static inline uint64_t hf_sort_steps(uint64_t n, uint64_t bytes)
+{
+    return (3 * n + bytes / 128) * (uint64_t)(64 - __builtin_clzll(n | 1));
+}
+/* Like hf_glob_match, and counts the work, which can be the product of both lengths. It may be called during a visit.
+ */
+bool hf_match_counted(struct hf_store *s, struct hf_slice pattern, struct hf_slice text, bool nocase);
+
 /* A lock token or lease id is the revision of the granting command, and all commands of a transaction share one
  * revision (R1). Each revision can therefore be claimed only once; returns false if it already was. */
 bool hf_apply_give_revision(struct hf_apply_ctx *cx);

@@ -1,12 +1,15 @@
-/* budget.c: keeps each request, and the requests of an entry together, within apply-memory. See budget.h. */
+/* budget.c: keeps each request, and the requests of an entry together, within apply-memory and apply-steps. See
+ * budget.h. */
 #include "command/budget.h"
 
 #include "command/nest.h"
 #include "command/ops.h"
+#include "command/realm.h"
 
 #include <inttypes.h>
 
 #define UNLIMITED_BYTES (UINT64_C(1) << 50) /* until a leader has recorded a number as the default */
+#define NOTED_STEPS_MIN 4096u               /* a shorter request is not worth an account */
 
 static uint64_t parse_setting(struct hf_slice value)
 {
@@ -23,6 +26,11 @@ static uint64_t parse_setting(struct hf_slice value)
     return hf_parse_bytes(text, &bytes) ? hf_min_u64(bytes, UNLIMITED_BYTES) : 0;
 }
 
+static uint64_t default_steps(uint64_t set_steps, bool is_waived, bool is_tenant)
+{
+    return set_steps != 0 || is_waived || !is_tenant ? set_steps : HF_STEPS_OF_TENANTS;
+}
+
 void hf_budget_follow(struct hf_budget_settings *s, struct hf_slice name, struct hf_slice value)
 {
     if (hf_slice_is(name, HF_SETTING_BUDGET)) {
@@ -30,7 +38,15 @@ void hf_budget_follow(struct hf_budget_settings *s, struct hf_slice name, struct
     } else if (hf_slice_is(name, HF_SETTING_BUDGET_DEFAULT)) {
         s->default_bytes = parse_setting(value);
         s->is_waived = hf_slice_is(value, HF_BUDGET_WAIVED);
+    } else if (hf_slice_is(name, HF_SETTING_STEPS)) {
+        s->set_steps = parse_setting(value);
+        s->has_steps = value.len != 0;
+    } else if (hf_slice_is(name, HF_SETTING_STEPS_WAIVED)) {
+        s->are_steps_waived = value.len != 0;
+    } else if (hf_slice_is(name, "level")) {
+        s->level = parse_setting(value);
     }
+    s->steps = s->level >= HF_LEVEL_WORK ? default_steps(s->set_steps, s->are_steps_waived && !s->has_steps, true) : 0;
     s->bytes = s->set_bytes != 0 ? s->set_bytes : s->default_bytes;
 }
 
@@ -61,6 +77,35 @@ bool hf_budget_is_waived(struct hf_store *s)
            hf_slice_eq(value, hf_slice_str(HF_BUDGET_WAIVED));
 }
 
+void hf_budget_end(struct hf_budget *b)
+{
+    if (b->used.total != 0)
+        hf_tally_clear(&b->used);
+}
+
+uint64_t hf_budget_steps(struct hf_store *s, uint64_t realm)
+{
+    struct hf_realm_note note;
+    struct hf_slice value;
+
+    /* Only the operator's tool writes to a hidden realm, in batches whose size it has chosen. */
+    if (realm != 0 && hf_realm_note(s, realm, &note) != HF_REALM_LIVE)
+        return 0;
+    if (realm != 0 && note.max_steps != 0)
+        return note.max_steps;
+    if (hf_store_setting_get(s, hf_slice_str(HF_SETTING_STEPS), &value) && value.len != 0)
+        return default_steps(hf_min_u64(parse_setting(value), HF_STEPS_MAX), false, realm != 0);
+    if (realm == 0 || hf_store_level(s) < HF_LEVEL_WORK)
+        return 0;
+    return default_steps(0, hf_store_setting_get(s, hf_slice_str(HF_SETTING_STEPS_WAIVED), &value), true);
+}
+
+void hf_reply_over_steps(struct hf_store *s, uint64_t realm, const char *prefix, struct hf_reply *out)
+{
+    hf_reply_errorf(out, "%s" HF_ERR_STEPS "%s allows (%" PRIu64 "); nothing was executed", prefix,
+                    realm != 0 ? "the tenant's max-steps" : "apply-steps", hf_budget_steps(s, realm));
+}
+
 static void reply_exceeded(const struct hf_budget *b, uint64_t limit_bytes, const char *prefix, struct hf_reply *out)
 {
     if (limit_bytes < b->bytes)
@@ -80,36 +125,106 @@ static uint64_t limit_for(const struct hf_budget *b, uint64_t own_bytes)
     return hf_min_u64(b->bytes, own_bytes + (b->excess_bytes < shared ? shared - b->excess_bytes : 1));
 }
 
+/* The leader fills an entry by the times of earlier commands, and cannot foresee that fast ones become slow. The
+ * requests of one realm in an entry therefore share this many steps (R822). */
+static uint64_t entry_steps(uint64_t limit_steps)
+{
+    return limit_steps + HF_STEPS_OF_TENANTS;
+}
+
+static uint64_t steps_for(const struct hf_budget *b, uint64_t realm)
+{
+    uint64_t used = b->used.total != 0 ? hf_tally_of(&b->used, realm) : 0, shared = entry_steps(b->steps);
+
+    return hf_min_u64(b->steps, used < shared ? shared - used : 1);
+}
+
+/* A refused request uses up half of the shared steps, so that an entry repeats it only once, however low the limit. */
+static void note_steps(struct hf_budget *b, uint64_t realm, const struct hf_meter *m)
+{
+    uint64_t steps = m->steps - hf_min_u64(m->steps, b->loading_steps), half = (entry_steps(b->steps) + 1) / 2;
+
+    if (hf_meter_is_over_steps(m))
+        steps = m->limit_steps > half ? m->limit_steps : half;
+    if (steps >= NOTED_STEPS_MIN)
+        hf_tally_add(&b->used, realm, (int64_t)steps);
+    b->loading_steps = 0;
+}
+
+static void refuse(struct hf_apply_ctx *cx, const struct hf_meter *m, const char *prefix, struct hf_reply *out)
+{
+    if (!hf_meter_is_over_steps(m))
+        reply_exceeded(&cx->budget, m->limit_bytes, prefix, out);
+    else if (m->limit_steps == cx->budget.steps)
+        hf_reply_over_steps(cx->store, hf_store_entered(cx->store), prefix, out);
+    else
+        hf_reply_errorf(out, "%sTRYAGAIN nothing was executed: concurrent requests have used up %s", prefix,
+                        hf_store_entered(cx->store) != 0 ? "the tenant's max-steps" : "apply-steps");
+    cx->is_refused = true;
+}
+
+/* Handlers skip the work for a reply that is discarded, such as the reads of a transaction. The steps must be equal on
+ * all nodes, so every node builds the reply (R820). */
+static void apply_counted(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_reader *in,
+                          struct hf_reply *out)
+{
+    struct hf_reply unheard = {0};
+
+    cx->budget.is_unheard = out->discard && cx->budget.steps != 0;
+    row->apply(cx, in, cx->budget.is_unheard ? &unheard : out);
+    cx->budget.is_unheard = false;
+    hf_reply_free(&unheard);
+    (void)hf_store_fits(cx->store, 0);
+}
+
+/* own_bytes: its weight, or UNLIMITED_BYTES if only its steps are limited. */
 static __attribute__((noinline)) void apply_metered(struct hf_apply_ctx *cx, const struct hf_command *row,
                                                     uint64_t own_bytes, struct hf_reader *in, struct hf_reply *out)
 {
     enum hf_guard guard = hf_guard_of(row);
-    struct hf_savepoint saved = guard == HF_GUARD_UNDO ? hf_apply_save(cx) : (struct hf_savepoint){0};
-    struct hf_meter meter = {.limit_bytes = limit_for(&cx->budget, own_bytes)};
+    bool has_savepoint = guard == HF_GUARD_UNDO || guard == HF_GUARD_STEPS;
+    struct hf_savepoint saved = has_savepoint ? hf_apply_save(cx) : (struct hf_savepoint){0};
+    uint64_t realm = hf_store_entered(cx->store);
+    struct hf_meter meter = {.limit_bytes =
+                                 own_bytes == UNLIMITED_BYTES ? own_bytes : limit_for(&cx->budget, own_bytes),
+                             .limit_steps = steps_for(&cx->budget, realm)};
     size_t start = out->buf.len;
 
     (void)hf_store_swap_meter(cx->store, meter);
-    if (guard != HF_GUARD_SIZE) {
-        row->apply(cx, in, out);
-        (void)hf_store_fits(cx->store, 0);
-    } else {
+    if (guard != HF_GUARD_SIZE)
+        apply_counted(cx, row, in, out);
+    else
         (void)hf_store_fits(cx->store, hf_reader_left(in));
-    }
     meter = hf_store_swap_meter(cx->store, (struct hf_meter){0});
+    if (meter.limit_steps != 0)
+        note_steps(&cx->budget, realm, &meter);
     if (!meter.is_exceeded) {
-        if (guard == HF_GUARD_UNDO)
+        if (has_savepoint)
             hf_store_keep(cx->store);
         else if (guard == HF_GUARD_SIZE)
             row->apply(cx, in, out);
         cx->budget.excess_bytes += meter.bytes - hf_min_u64(meter.bytes, own_bytes);
         return;
     }
-    if (guard == HF_GUARD_UNDO)
+    if (has_savepoint)
         hf_apply_undo(cx, &saved);
     *in = hf_reader(hf_slice(in->end, 0)); /* the handler may have stopped early */
     out->buf.len = start;
-    reply_exceeded(&cx->budget, meter.limit_bytes, row->op == HF_OP_EXEC ? HF_ERR_EXEC_REFUSED : "", out);
-    cx->is_refused = true;
+    refuse(cx, &meter, row->op == HF_OP_EXEC ? HF_ERR_EXEC_REFUSED : "", out);
+}
+
+/* A command on keys takes fewer steps than it has bytes of weight, unless its work depends on the data. The others
+ * store their payload. */
+static uint64_t find_steps(struct hf_store *s, const struct hf_command *row, const struct hf_weight *w)
+{
+    enum hf_guard guard;
+
+    if (!w->is_open && !w->scans && (w->bytes <= HF_STEPS_MIN || row->op > HF_OP_MAX))
+        return 0;
+    guard = hf_guard_of(row);
+    if (w->is_exempt || guard == HF_GUARD_NONE || guard == HF_GUARD_SIZE)
+        return 0;
+    return hf_budget_steps(s, hf_store_entered(s));
 }
 
 static __attribute__((noinline)) void apply_weighed(struct hf_apply_ctx *cx, const struct hf_command *row,
@@ -131,10 +246,15 @@ static __attribute__((noinline)) void apply_weighed(struct hf_apply_ctx *cx, con
     has_room = b->weight_bytes == 0 || b->weight_bytes + w.bytes <= HF_ENTRY_WEIGHT_MAX;
     b->weight_bytes += has_room ? w.bytes : 0;
     b->is_in_request = true;
-    if ((has_room && !w.is_open && w.bytes <= b->bytes / 2) || w.is_exempt || hf_guard_of(row) == HF_GUARD_NONE)
-        row->apply(cx, in, out);
-    else
+    b->steps = find_steps(cx->store, row, &w);
+    if (!(has_room && !w.is_open && w.bytes <= b->bytes / 2) && !w.is_exempt && hf_guard_of(row) != HF_GUARD_NONE &&
+        hf_guard_of(row) != HF_GUARD_STEPS)
         apply_metered(cx, row, has_room ? hf_min_u64(w.bytes, HF_ENTRY_WEIGHT_MAX) : 0, in, out);
+    else if (b->steps != 0)
+        apply_metered(cx, row, UNLIMITED_BYTES, in, out);
+    else
+        row->apply(cx, in, out);
+    b->steps = 0;
     b->is_in_request = false;
 }
 
@@ -157,15 +277,20 @@ void hf_apply_request(struct hf_apply_ctx *cx, const struct hf_command *row, str
 void hf_apply_metered_read(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_read_ctx *read,
                            const struct hf_args *words, struct hf_reply *out)
 {
-    struct hf_meter outer = hf_store_swap_meter(cx->store, (struct hf_meter){.limit_bytes = cx->budget.bytes});
+    struct hf_meter own = {.limit_bytes = cx->budget.bytes};
+    struct hf_meter outer;
     size_t start = out->buf.len;
     bool limits_reply = cx->budget.bytes != 0 && cx->budget.bytes < read->bytes_max;
 
+    if (cx->budget.steps != 0)
+        own.limit_steps = steps_for(&cx->budget, hf_store_entered(cx->store));
+    outer = hf_store_swap_meter(cx->store, own);
     if (limits_reply)
         read->bytes_max = cx->budget.bytes;
     row->read(read, words, out);
     if (limits_reply && read->is_too_long)
         (void)hf_store_fits(cx->store, cx->budget.bytes + 1);
+    (void)hf_store_charge(cx->store, (out->buf.len - start) / HF_BYTES_A_STEP);
     if (!hf_store_swap_meter(cx->store, outer).is_exceeded)
         return;
     read->is_too_long = false;

@@ -13,6 +13,7 @@
 
 #include "audit/audit.h"
 #include "base/buf.h"
+#include "base/shares.h"
 #include "command/events.h"
 #include "entry/entry.h"
 #include "store/store.h"
@@ -46,12 +47,16 @@ bool hf_plan_is_large(const struct hf_plan *p);
 
 struct hf_reads;
 
-/* What the requests of an entry have used of apply-memory (budget.h). */
+/* What the requests of an entry have used of apply-memory and apply-steps (budget.h). */
 struct hf_budget {
-    uint64_t bytes;        /* for one request; 0 = none, below HF_LEVEL_BUDGET */
-    uint64_t weight_bytes; /* of the requests so far */
-    uint64_t excess_bytes; /* that they have needed beyond their weights */
+    uint64_t bytes;         /* for one request; 0 = none, below HF_LEVEL_BUDGET */
+    uint64_t weight_bytes;  /* of the requests so far */
+    uint64_t excess_bytes;  /* that they have needed beyond their weights */
+    uint64_t steps;         /* the limit of the running request; 0 = none */
+    uint64_t loading_steps; /* of its count, those for loading scripts, which are usually cached */
+    struct hf_tally used;   /* steps of the requests so far, by realm */
     bool is_in_request;
+    bool is_unheard; /* the running request has a reply, but no client waits for it on this node */
 };
 
 /* Everything that an apply handler may use. */

@@ -2,11 +2,15 @@
  * by log time can be reported neither as live (its time has passed) nor as absent (it would reappear after a failover
  * to a node with a slower clock). The read therefore requests a tick, which advances log time, and runs again
  * afterwards. */
+#include "base/util.h"
 #include "command/args.h"
+#include "store/meter.h"
 
 #include "store/items.h"
 #include "store/long.h"
 #include "store/usage.h"
+
+#define MATCHED_BYTES_A_STEP 2u
 
 bool hf_read_is_due(struct hf_read_ctx *cx, int64_t expires_at_ms)
 {
@@ -35,8 +39,19 @@ bool hf_read_is_too_long(struct hf_read_ctx *cx, const struct hf_reply *out, siz
     return true;
 }
 
+bool hf_match_counted(struct hf_store *s, struct hf_slice pattern, struct hf_slice text, bool nocase)
+{
+    uint64_t steps = hf_store_steps_left(s);
+    uint64_t given = steps == UINT64_MAX ? steps : (steps + 1) * MATCHED_BYTES_A_STEP, left = given;
+    bool matches = hf_glob_match_within(pattern, text, nocase, &left);
+
+    return hf_store_charge(s, (given - left) / MATCHED_BYTES_A_STEP) && matches;
+}
+
 bool hf_read_has_all(struct hf_read_ctx *cx, uint64_t n_steps)
 {
+    if (!hf_store_charge(cx->store, n_steps))
+        return false;
     if (!cx->turn)
         return true;
     if (cx->turn->is_over || !cx->turn->has_all(cx->turn, n_steps))

@@ -258,7 +258,7 @@ static void apply_read(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
                                          .is_in_entry = true,
                                          .reads = cx->reads},
                                   .request = cx,
-                                  .is_heard = !out->discard};
+                                  .is_heard = hf_apply_is_heard(cx, out)};
     struct hf_reply none = {0};
     struct hf_args words = {.n = hf_read_u32(in)};
     const struct hf_command *row = NULL;

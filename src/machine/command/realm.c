@@ -1,6 +1,7 @@
 /* realm.c: see realm.h.
  *
- * note = u8 flags, u8 eviction, u64 max_bytes, u32 for each count, i64 written_ms, the tenant's name */
+ * note = u8 flags, u8 eviction, u64 max_bytes, u32 for each count, i64 written_ms, u64 max_steps with HAS_STEPS,
+ *        the tenant's name */
 #include "command/realm.h"
 
 #include "command/common_head.h"
@@ -11,6 +12,7 @@
 #define IS_COMPLETE 1u
 #define IS_FOREIGN  2u
 #define IS_SPOILED  4u
+#define HAS_STEPS   128u
 
 #define WRITTEN_PRECISION_MS 60000
 #define AT_MAX_BYTES         2u
@@ -34,6 +36,7 @@ enum hf_realm_state hf_realm_note(struct hf_store *s, uint64_t realm, struct hf_
     for (unsigned i = 0; i < HF_COUNTS; i++)
         out->counts[i] = hf_read_u32(&in);
     out->written_ms = (int64_t)hf_read_u64(&in);
+    out->max_steps = flags & HAS_STEPS ? hf_read_u64(&in) : 0;
     out->tenant = hf_read_bytes(&in, hf_reader_left(&in));
     return head.state;
 }
@@ -43,12 +46,14 @@ void hf_realm_put(struct hf_store *s, uint64_t realm, enum hf_realm_state state,
     struct hf_buf bytes = {0};
 
     hf_buf_put_u8(&bytes, (uint8_t)((note->is_complete ? IS_COMPLETE : 0) | (note->is_foreign ? IS_FOREIGN : 0) |
-                                    (note->is_spoiled ? IS_SPOILED : 0)));
+                                    (note->is_spoiled ? IS_SPOILED : 0) | (note->max_steps != 0 ? HAS_STEPS : 0)));
     hf_buf_put_u8(&bytes, note->eviction);
     hf_buf_put_u64(&bytes, note->max_bytes);
     for (unsigned i = 0; i < HF_COUNTS; i++)
         hf_buf_put_u32(&bytes, note->counts[i]);
     hf_buf_put_u64(&bytes, (uint64_t)note->written_ms);
+    if (note->max_steps != 0)
+        hf_buf_put_u64(&bytes, note->max_steps);
     hf_buf_put(&bytes, note->tenant.ptr, note->tenant.len);
     hf_store_realm_put(
         s, &(struct hf_realm){

@@ -33,6 +33,7 @@ struct hf_realm_note {
     bool is_foreign;    /* of a dead realm: another shard continues it, and needs its objects in the tier */
     uint8_t eviction;   /* enum hf_policy */
     uint64_t max_bytes; /* 0 = no limit */
+    uint64_t max_steps; /* 0 = the default (budget.h) */
     uint32_t counts[HF_COUNTS];
     int64_t written_ms;     /* of a hidden realm: the log time of its last write, within a minute */
     struct hf_slice tenant; /* its name; borrowed until the next call on the store */

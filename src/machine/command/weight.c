@@ -16,6 +16,8 @@
 enum form {
     FORM_UNLISTED,
     FORM_PLAIN, /* `bytes`, and `factor` for each byte of the payload */
+    FORM_SCAN,  /* the same, but its work depends on the data */
+    FORM_POP,   /* the same if it pops several items: after `offset`, bytes key unless that is 1, i64 count */
     FORM_OPEN,
     FORM_SET,   /* open if it reads the old value */
     FORM_ITEMS, /* after `offset`: bytes key, u32 number of items, each of which takes `bytes` */
@@ -53,9 +55,9 @@ static const struct rule {
     [HF_OP_INCREX] = PLAIN(ROW, 1),
     [HF_OP_LOCK] = PLAIN(ROW, 1),
     [HF_OP_LEASE_GRANT] = PLAIN(ROW, 1),
-    [HF_OP_PUBLISH] = PLAIN(ROW, 1),
+    [HF_OP_PUBLISH] = {FORM_SCAN, .bytes = ROW},
     [HF_OP_SPUBLISH] = PLAIN(ROW, 1),
-    [HF_OP_READ] = PLAIN(ROW, 1),
+    [HF_OP_READ] = {FORM_SCAN, .bytes = ROW},
     [HF_OP_REFUSED] = PLAIN(ROW, 1),
     [HF_OP_ATOMIC] = PLAIN(ROW, 1),
     [HF_OP_SWAPDB] = PLAIN(ROW, 1),
@@ -71,7 +73,7 @@ static const struct rule {
     [HF_OP_HINCRBY] = PLAIN(LEAF, 1),
     [HF_OP_HINCRBYFLOAT] = PLAIN(LEAF, 1),
     [HF_OP_LSET] = PLAIN(LEAF, 1),
-    [HF_OP_LINSERT] = PLAIN(LEAF, 1),
+    [HF_OP_LINSERT] = {FORM_SCAN, .bytes = LEAF},
     [HF_OP_LPUSH] = PLAIN(LEAF, 4),
     [HF_OP_RPUSH] = PLAIN(LEAF, 4),
     [HF_OP_LPUSHX] = PLAIN(LEAF, 4),
@@ -111,12 +113,12 @@ static const struct rule {
     [HF_OP_SCRIPT_FLUSH] = EXEMPT(ROW, 1),
     [HF_OP_FUNCTION_DELETE] = EXEMPT(ROW, 1),
     [HF_OP_FUNCTION_FLUSH] = EXEMPT(ROW, 1),
-    [HF_OP_LPOP] = EXEMPT(LEAF, 1),
-    [HF_OP_RPOP] = EXEMPT(LEAF, 1),
-    [HF_OP_LMPOP] = EXEMPT(LEAF, 1),
+    [HF_OP_LPOP] = {FORM_POP, HF_GUARD_STEPS, .bytes = LEAF},
+    [HF_OP_RPOP] = {FORM_POP, HF_GUARD_STEPS, .bytes = LEAF},
+    [HF_OP_LMPOP] = {FORM_POP, HF_GUARD_STEPS, .offset = 1, .bytes = LEAF},
     [HF_OP_BLPOP] = EXEMPT(LEAF, 1),
     [HF_OP_BRPOP] = EXEMPT(LEAF, 1),
-    [HF_OP_BLMPOP] = EXEMPT(LEAF, 1),
+    [HF_OP_BLMPOP] = {FORM_POP, HF_GUARD_STEPS, .offset = 1, .bytes = LEAF},
     [HF_OP_LTRIM] = EXEMPT(LEAF, 1),
     [HF_OP_FLUSHALL] = EXEMPT(STRING, 1),
     [HF_OP_FLUSHDB] = {FORM_OPEN, HF_GUARD_NONE, .bytes = STRING},
@@ -213,6 +215,13 @@ static __attribute__((noinline)) void weigh_by_content(struct hf_weight *w, uint
         n = rule->form == FORM_ITEMS ? hf_read_u32(&in) : (int64_t)hf_read_u64(&in);
         w->bytes += 2 * payload.len + rule->bytes * (n < 1 ? 1 : hf_min_u64((uint64_t)n, UINT32_MAX));
         w->is_open = w->is_open || (rule->form == FORM_COUNT && n > 1);
+        return;
+    case FORM_SCAN:
+    case FORM_POP:
+        if (rule->form == FORM_POP && rule->offset == 0)
+            (void)hf_read_slice(&in);
+        w->bytes += rule->bytes + payload.len;
+        w->scans = w->scans || rule->form == FORM_SCAN || (int64_t)hf_read_u64(&in) > 1;
         return;
     case FORM_IN:
         (void)hf_carrier_read(&in);

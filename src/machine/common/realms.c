@@ -1,6 +1,6 @@
 /* realms.c: see realms.h.
  *
- * rest = u64 staged realm, u8 flags, u32 for each count */
+ * rest = u64 staged realm, u8 flags, u32 for each count, u64 max_steps unless it is 0 */
 #include "common/realms.h"
 
 #include "base/mem.h"
@@ -27,6 +27,7 @@ struct hf_tenant hf_tenant_of(const struct hf_tenant_record *record)
     t.is_staged_unlimited = (flags & IS_STAGED_UNLIMITED) != 0;
     for (unsigned i = 0; i < HF_COUNTS; i++)
         t.counts[i] = record->rest.len != 0 ? hf_read_u32(&in) : HF_REALM_COUNT_DEFAULT;
+    t.max_steps = hf_reader_left(&in) != 0 ? hf_read_u64(&in) : 0;
     return t;
 }
 
@@ -52,6 +53,8 @@ bool hf_tenant_put(struct hf_apply_ctx *cx, struct hf_slice name, const struct h
                   (uint8_t)((t->is_imported ? IS_IMPORTED : 0) | (t->is_staged_unlimited ? IS_STAGED_UNLIMITED : 0)));
     for (unsigned i = 0; i < HF_COUNTS; i++)
         hf_buf_put_u32(&rest, t->counts[i]);
+    if (t->max_steps != 0)
+        hf_buf_put_u64(&rest, t->max_steps);
     record.rest = hf_buf_slice(&rest);
     has_room = hf_tenant_record_put(cx, name, &record);
     hf_buf_free(&rest);
@@ -124,6 +127,7 @@ static bool put_realm(struct hf_apply_ctx *cx, struct hf_slice name, const struc
         hf_feed_broker(cx->feed, HF_FEED_NAME_REALMS);
     note.tenant = name;
     note.max_bytes = state == HF_REALM_HIDDEN && t->is_staged_unlimited ? 0 : t->record.limits.max_bytes;
+    note.max_steps = t->max_steps;
     note.eviction = t->record.limits.eviction;
     memcpy(note.counts, t->counts, sizeof note.counts);
     hf_realm_put(cx->store, realm, state, &note);

@@ -13,6 +13,7 @@ struct hf_tenant {
     bool is_imported;         /* its live realm was staged before */
     bool is_staged_unlimited; /* max-bytes does not apply to the hidden realm */
     uint32_t counts[HF_COUNTS];
+    uint64_t max_steps; /* 0 = the default (command/budget.h) */
 };
 struct hf_tenant hf_tenant_of(const struct hf_tenant_record *record);
 /* Returns false, with the defaults in *out, if there is no record. */

@@ -36,6 +36,7 @@
 /* Memory that a write occupies beyond its arguments, for each step that the store counts: rows, and their copies for
  * the undo log. */
 #define WRITTEN_BYTES_A_STEP 2u
+#define WORD_BYTES_A_STEP    32u /* of a command, which is checked, planned and fed */
 /* The data that a script may add on a low disk. Part of the replicated semantics. */
 #define SHORTAGE_BYTES_MAX (16u << 10)
 /* The steps that an entry spends on scripts that do not finish, before it refuses further calls. Likewise. */
@@ -58,8 +59,10 @@ struct world {
     struct hf_slice user_name;
     struct script_user *user; /* whose rights it has; NULL: all */
     struct hf_confinement confinement;
-    bool has_less_memory; /* than script-memory, because of apply-memory */
-    uint64_t free_work;   /* of checking the slot, which earlier releases do not count */
+    bool has_less_memory;   /* than script-memory, because of apply-memory */
+    uint64_t counted_steps; /* of the run's steps, those that the store's meter has counted */
+    bool has_budget;        /* the request has a limit of steps, which replaces the older limits on its scripts */
+    uint64_t free_work;     /* of checking the slot, which earlier releases do not count */
 };
 
 /* ---- commands -------------------------------------------------------------------------------------- */
@@ -270,11 +273,27 @@ static void run_any(struct script_call *call, const struct hf_args *words, struc
 static uint64_t run_command(struct script_call *call, const struct hf_args *words, struct hf_reply *out)
 {
     struct world *w = call->data;
-    uint64_t before = hf_store_work(w->store);
+    uint64_t before = hf_store_work(w->store), steps, bytes = 0;
 
+    for (uint32_t i = 0; i < words->n; i++)
+        bytes += words->at[i].len + HF_BYTES_A_STEP;
     w->free_work = 0;
-    run_any(call, words, out);
-    return hf_store_work(w->store) - before - w->free_work;
+    if (hf_store_charge(w->store, bytes / WORD_BYTES_A_STEP))
+        run_any(call, words, out);
+    else
+        hf_reply_error(out, HF_ERR_STEPS);
+    steps = hf_store_work(w->store) - before - w->free_work;
+    w->counted_steps += steps;
+    return steps;
+}
+
+/* Passes the steps of Lua to the meter of the request. */
+static bool charge_steps(struct world *w, uint64_t steps)
+{
+    uint64_t more = steps - hf_min_u64(steps, w->counted_steps);
+
+    w->counted_steps += more;
+    return hf_store_charge(w->store, more);
 }
 
 static bool may_run(struct script_call *call, const struct hf_command *row, const struct hf_args *words)
@@ -289,7 +308,7 @@ static bool may_go_on(struct script_call *call)
 {
     struct world *w = call->data;
 
-    return hf_monitored_poll(&w->monitored) &&
+    return hf_monitored_poll(&w->monitored) && charge_steps(w, call->steps) &&
            (w->is_in_entry ? hf_store_fits(w->store, 0) : hf_store_may_go_on(w->store) && !w->read->needs_tick);
 }
 
@@ -330,6 +349,9 @@ static void set_level(struct script_code *code, struct hf_store *store, uint32_t
     code->realm = hf_store_entered(store);
     code->is_legacy = level < HF_LEVEL_LONG_SCRIPTS;
     code->counts_collector = level >= HF_LEVEL_COLLECTOR && !hf_budget_is_waived(store);
+    code->counts_chains = level >= HF_LEVEL_WORK &&
+                          (!hf_store_setting_get(store, hf_slice_str(HF_SETTING_STEPS_WAIVED), &(struct hf_slice){0}) ||
+                           hf_budget_steps(store, code->realm) != 0);
 }
 
 void script_set_level(struct script_code *code, struct hf_store *store)
@@ -351,6 +373,14 @@ static uint64_t find_memory(struct hf_store *store)
                : SCRIPT_MEMORY_DEFAULT;
 }
 
+/* For a script without a meter of steps: below HF_LEVEL_WORK, in an upgraded cluster, or in a read that pauses. */
+static uint64_t tenant_steps(const struct world *w)
+{
+    uint64_t steps = w->is_in_entry ? 0 : hf_budget_steps(w->store, hf_store_entered(w->store));
+
+    return steps != 0 ? steps : SCRIPT_TENANT_STEPS;
+}
+
 static void set_limits(struct world *w, struct script_call *call)
 {
     bool is_legacy = call->code->is_legacy;
@@ -360,10 +390,12 @@ static void set_limits(struct world *w, struct script_call *call)
     call->steps_max =
         find_number(w->store, "config.script-steps", is_legacy ? SCRIPT_LEGACY_STEPS : SCRIPT_STEPS_DEFAULT);
     call->memory_max = is_legacy ? SCRIPT_LEGACY_MEMORY : find_memory(w->store);
-    if (call->code->realm != 0) {
-        call->steps_max = hf_min_u64(call->steps_max, SCRIPT_TENANT_STEPS);
+    if (w->has_budget)
+        call->steps_max = hf_min_u64(call->steps_max, hf_store_steps_left(w->store));
+    else if (call->code->realm != 0)
+        call->steps_max = hf_min_u64(call->steps_max, tenant_steps(w));
+    if (call->code->realm != 0)
         call->memory_max = hf_min_u64(call->memory_max, SCRIPT_TENANT_MEMORY);
-    }
     w->has_less_memory = budget_bytes != 0 && budget_bytes < call->memory_max;
     if (w->has_less_memory)
         call->memory_max = budget_bytes > SCRIPT_MEMORY_MIN ? budget_bytes : SCRIPT_MEMORY_MIN;
@@ -382,7 +414,7 @@ static uint64_t hash_name(const struct hf_store *s, const struct script_request 
 
 static void note_runaway(struct world *w, const struct script_request *r, const struct script_call *call)
 {
-    if (!w->apply || w->level < HF_LEVEL_BUDGET || call->steps <= call->steps_max)
+    if (!w->apply || w->has_budget || w->level < HF_LEVEL_BUDGET || call->steps <= call->steps_max)
         return;
     w->apply->runaway.steps += call->steps_max;
     w->apply->runaway.revision = w->apply->revision;
@@ -448,19 +480,24 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
 
     call.level = w->level = find_level(w->store);
     set_level(&code, w->store, w->level);
+    w->is_in_entry = w->apply || w->read->is_in_entry;
+    w->has_budget = w->is_in_entry && hf_store_steps_left(w->store) != UINT64_MAX;
     set_limits(w, &call);
     hf_prng_seed(&w->prng, seed);
-    w->is_in_entry = w->apply || w->read->is_in_entry;
     w->is_read_only = r->is_read_only;
     w->user_name = w->apply ? w->apply->user : w->read->user;
     w->user = script_hold_user(w->store, w->user_name);
     w->confinement = (struct hf_confinement){.store = w->store, .user = w->user_name, .is_heard = is_heard};
     hf_confine_script(&w->confinement, r->keys, r->n_keys);
     hf_monitored_begin(&w->monitored, w->store, r->name);
-    if (w->sharing)
+    if (w->sharing && !w->has_budget)
         is_answered = run_with_rest(w->sharing, &call, out);
     else
         is_answered = script_run(&call, w->is_in_entry, out);
+    if (!charge_steps(w, call.steps) || !hf_store_charge(w->store, call.start_steps))
+        call.exceeded = "apply-steps";
+    if (w->apply)
+        w->apply->budget.loading_steps += w->has_budget ? call.start_steps : 0;
     if (w->has_less_memory && has_exceeded(&call, "script-memory")) {
         call.exceeded = "apply-memory";
         (void)hf_store_fits(w->store, hf_store_meter_limit(w->store) + 1);
@@ -484,9 +521,9 @@ bool script_apply(struct hf_apply_ctx *cx, const struct script_request *request,
     struct world w = {.store = cx->store, .apply = cx};
     struct hf_savepoint saved;
     struct hf_reply own = {0}; /* also where nobody waits for it: whether it is an error decides what stays */
-    bool is_heard = !out->discard && !cx->sql_rows.are_silent, is_code_right;
+    bool is_heard = hf_apply_is_heard(cx, out) && !cx->sql_rows.are_silent, is_code_right;
 
-    if (follows_runaway(cx, request)) {
+    if (cx->budget.steps == 0 && follows_runaway(cx, request)) {
         hf_reply_error(out, "TRYAGAIN the script was not run, because an earlier call has exceeded script-steps");
         cx->is_refused = true;
         return false;

@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 
+#include <math.h>
 #include <string.h>
 
 #define HASHED_BYTES_A_STEP 8u
@@ -163,10 +164,8 @@ void WRAP(luaC_step)(lua_State *L)
 }
 
 /* Lua counts the items of the array whenever it replaces the nodes, which a script can cause with every new key. */
-static void charge_resize(lua_State *L, const struct core_table *t, const struct core_node *old_nodes)
+static void charge_resize(const struct machine *m, const struct core_table *t, const struct core_node *old_nodes)
 {
-    const struct machine *m = global_of(L)->machine;
-
     if (t->nodes != old_nodes && m->counts_collector && (size_t)t->n_array > SMALL_TABLE_SLOTS)
         m->heap->work += (size_t)t->n_array / SLOTS_A_STEP;
 }
@@ -195,25 +194,39 @@ static void check_writable(lua_State *L, const struct core_table *t)
             luaG_runerror(L, ERR_READ_ONLY_TABLE);
 }
 
+static void end_write(struct machine *m, const struct core_table *t, const struct core_node *old_nodes,
+                      const struct core_value *key, const struct core_value *value)
+{
+    m->written = NULL;
+    charge_resize(m, t, old_nodes);
+    if (m->counts_chains && t->log_n_nodes != 0)
+        chains_note_write(m, t, key, value);
+}
+
 struct core_value *WRAP(luaH_set)(lua_State *L, struct core_table *t, const struct core_value *key)
 {
+    struct machine *m = global_of(L)->machine;
     const struct core_node *nodes = t->nodes;
+    bool is_refused = key->type == LUA_TNIL || (key->type == LUA_TNUMBER && isnan(key->as.number));
     struct core_value *value;
 
     check_writable(L, t);
+    m->written = is_refused ? NULL : t; /* an error would leave it set */
     value = REAL(luaH_set)(L, t, key);
-    charge_resize(L, t, nodes);
+    end_write(m, t, nodes, key, value);
     return value;
 }
 
 struct core_value *WRAP(luaH_setnum)(lua_State *L, struct core_table *t, int key)
 {
+    struct machine *m = global_of(L)->machine;
     const struct core_node *nodes = t->nodes;
     struct core_value *value;
 
     check_writable(L, t);
+    m->written = t;
     value = REAL(luaH_setnum)(L, t, key);
-    charge_resize(L, t, nodes);
+    end_write(m, t, nodes, &(struct core_value){.as.number = key, .type = LUA_TNUMBER}, value);
     return value;
 }
 

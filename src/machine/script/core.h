@@ -1,4 +1,5 @@
-/* core.h: the internal structures and functions of Lua 5.1 that core.c and interpreter.c use. Private to the folder.
+/* core.h: the internal structures and functions of Lua 5.1 that core.c, chains.c and interpreter.c use. Private to the
+ * folder.
  *
  * Lua does not install its internal headers, so the leading fields of its structures are declared here, each with Lua's
  * name for it. Lua 5.1 is frozen, and check_core verifies the declarations before a script runs. The
@@ -109,6 +110,10 @@ static inline struct core_state *state_of(lua_State *L)
 {
     return (struct core_state *)L;
 }
+
+/* chains.c: call after Lua has returned the place of this key's value, and before that is assigned. */
+void chains_note_write(struct machine *m, const struct core_table *t, const struct core_value *key,
+                       const struct core_value *value);
 
 /* The results of luaD_precall. */
 enum core_call { CALL_ENTERED_LUA = 0, CALL_RAN_C, CALL_YIELDED };

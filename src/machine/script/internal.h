@@ -46,9 +46,10 @@
 
 struct compiled {
     uint8_t id[20];
-    bool is_there, is_legacy, counts_collector, is_library, is_of_tenants;
+    bool is_there, is_legacy, counts_collector, counts_chains, is_library, is_of_tenants;
     struct hf_buf text; /* only with is_of_tenants */
     uint64_t used;      /* greater = more recently used */
+    uint32_t longest_chain;
     struct script_image image;
 };
 
@@ -93,9 +94,12 @@ struct machine {
     struct script_call *call;
     struct hf_reply *out;
     size_t out_start;
-    uint64_t steps_end, poll_at; /* values of heap->work */
-    uint64_t collected_at;       /* likewise, at the collector's last cycle */
-    bool counts_collector;       /* as in struct script_code */
+    uint64_t began, steps_end, poll_at; /* values of heap->work */
+    uint64_t collected_at;              /* likewise, at the collector's last cycle */
+    bool counts_collector;              /* as in struct script_code */
+    bool counts_chains;                 /* likewise */
+    uint32_t longest_chain;             /* in any table so far; 0 = all are short (chains.c) */
+    const void *written;                /* the table in which Lua is making room for a key, or NULL */
     uint64_t memory_max;
     uint64_t value_bytes_max; /* limits the reply and the result of cjson.encode */
     bool is_unlocked;         /* read-only tables accept writes */
@@ -130,6 +134,12 @@ void push_error(lua_State *L, const char *text, size_t len);
 
 /* libc.c: charges Lua's C library calls on this thread to this heap from now on; NULL stops that. */
 void count_for(struct script_heap *heap);
+
+/* chains.c */
+/* Call when this thread begins a run, after setting m->longest_chain, and with NULL after the run. */
+void chains_resume(struct machine *m);
+/* Call before a new block is allocated while m->written is set. */
+void chains_note_allocation(struct machine *m, size_t bytes);
 
 /* core.c: makes the table at this stack index read-only. */
 void make_read_only(lua_State *L, int at);

@@ -64,6 +64,8 @@ void spend(lua_State *L, uint64_t steps)
     m->heap->work += steps;
     if (m->heap->work >= m->poll_at && m->over == OVER_NOT) {
         m->poll_at = m->heap->work + HOOK_STEPS;
+        if (m->call)
+            m->call->steps = m->heap->work - m->began;
         if (m->call && m->call->may_go_on && !m->call->may_go_on(m->call))
             m->over = OVER_CANCELED;
     }
@@ -84,11 +86,16 @@ void count_overrun(lua_State *L)
 static void *change_memory(void *data, void *ptr, size_t old_size, size_t new_size)
 {
     struct machine *m = data;
-    bool is_spent = new_size > old_size && m->heap->work > m->steps_end;
-    void *changed = is_spent ? NULL : script_heap_change(m->heap, ptr, old_size, new_size);
+    bool is_spent;
+    void *changed;
 
+    if (m->written && m->counts_chains && old_size == 0)
+        chains_note_allocation(m, new_size);
+    is_spent = new_size > old_size && m->heap->work > m->steps_end;
+    changed = is_spent ? NULL : script_heap_change(m->heap, ptr, old_size, new_size);
     if (changed || new_size == 0)
         return changed;
+    m->written = NULL;
     if (m->over == OVER_NOT)
         m->over = is_spent ? OVER_STEPS : OVER_MEMORY;
     abandon_json();
@@ -155,7 +162,8 @@ static void build_sandbox(struct machine *m, struct sandbox *sandbox)
     m->steps_end = UINT64_MAX;
     m->over = OVER_NOT;
     m->is_unlocked = true;
-    m->counts_collector = false;
+    m->counts_collector = m->counts_chains = false;
+    chains_resume(NULL);
     L = sandbox->lua = lua_newstate(change_memory, m);
     HF_ASSERT(L);
     (void)lua_atpanic(L, on_panic);
@@ -207,6 +215,7 @@ static struct machine *take_machine(bool is_apply)
 static void give_back(struct machine *m, bool is_apply)
 {
     count_for(NULL);
+    chains_resume(NULL);
     m->call = NULL;
     script_heap_clear(m->heap);
     if (m->reply.buf.cap > KEPT_BUFFER_BYTES)
@@ -246,6 +255,11 @@ static void begin(struct machine *m, const struct script_code *code, const struc
     m->steps_end = m->heap->work + steps;
     m->poll_at = m->collected_at = 0;
     m->counts_collector = code->counts_collector;
+    m->counts_chains = code->counts_chains;
+    m->longest_chain =
+        image == &m->sandbox->image ? 0 : HF_CONTAINER_OF(image, const struct compiled, image)->longest_chain;
+    m->written = NULL;
+    chains_resume(m);
     m->memory_max = memory;
     m->value_bytes_max = m->sandbox->is_legacy ? SCRIPT_LEGACY_VALUE_BYTES : memory;
     m->is_unlocked = false;
@@ -356,7 +370,8 @@ static void forget(struct machine *m, struct compiled *c)
 static bool is_compiled(const struct compiled *c, const struct script_code *code)
 {
     if (!c->is_there || memcmp(c->id, code->id.ptr, sizeof c->id) != 0 || c->is_legacy != code->is_legacy ||
-        c->counts_collector != code->counts_collector || c->is_of_tenants != (code->realm != 0))
+        c->counts_collector != code->counts_collector || c->counts_chains != code->counts_chains ||
+        c->is_of_tenants != (code->realm != 0))
         return false;
     return !c->is_of_tenants || (c->is_library == code->is_library && hf_slice_eq(hf_buf_slice(&c->text), code->text));
 }
@@ -388,6 +403,8 @@ static void keep_compiled(struct machine *m, struct compiled *c, const struct sc
     c->is_there = true;
     c->is_legacy = m->sandbox->is_legacy;
     c->counts_collector = m->counts_collector;
+    c->counts_chains = m->counts_chains;
+    c->longest_chain = m->longest_chain;
     c->used = ++m->n_runs;
     m->compiled_bytes += c->image.len + c->text.len;
     while (m->compiled_bytes > SCRIPT_IMAGES_BYTES_MAX) {
@@ -623,10 +640,8 @@ bool script_run(struct script_call *call, bool is_apply, struct hf_reply *out)
     }
     image = get_compiled(m, call->code, out);
     if (image) {
-        uint64_t work;
-
         begin(m, call->code, image, call->steps_max, call->memory_max);
-        work = m->heap->work;
+        m->began = m->heap->work;
         m->call = call;
         m->out = out;
         m->out_start = out->buf.len;
@@ -637,9 +652,9 @@ bool script_run(struct script_call *call, bool is_apply, struct hf_reply *out)
             out->buf.len = m->out_start;
             put_abort(m, out);
         }
-        call->steps = m->heap->work - work;
+        call->steps = m->heap->work - m->began;
         /* The instructions after the last hook are not counted either. */
-        call->start_steps = work - m->sandbox->work + call->code->text.len + HOOK_STEPS;
+        call->start_steps = m->began - m->sandbox->work + call->code->text.len + HOOK_STEPS;
         if (m->over != OVER_NOT && m->over != OVER_CANCELED)
             call->exceeded = m->over == OVER_STEPS ? "script-steps" : "script-memory";
     }

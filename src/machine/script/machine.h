@@ -35,6 +35,7 @@ struct script_code {
     bool is_library;
     bool is_legacy;        /* the cluster is below level 5: Lua and its libraries behave as in release 0.2.0 */
     bool counts_collector; /* the cluster has HF_LEVEL_COLLECTOR */
+    bool counts_chains;    /* collisions in tables count as steps */
 };
 
 enum script_level { SCRIPT_DEBUG = 0, SCRIPT_VERBOSE, SCRIPT_NOTICE, SCRIPT_WARNING };
@@ -63,7 +64,7 @@ struct script_call {
     bool has_written;       /* set by `run`; error messages then mention the undo */
     uint64_t written_bytes; /* maintained by `run`: an estimate of the memory that the writes occupy */
     bool is_code_right;     /* out: the code compiled */
-    uint64_t steps;         /* out */
+    uint64_t steps;         /* out; during the run, as of the last periodic poll */
     uint64_t start_steps;   /* out: not in `steps`: the work of loading the code, even if it was cached */
     const char *exceeded;   /* out: the name of the limit that ended the run, or NULL */
 };

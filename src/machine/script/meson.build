@@ -6,6 +6,7 @@ lua_wraps = []
 foreach name : ['strcoll', 'strtod', 'exp', 'log', 'log10', 'pow', 'sin', 'cos', 'tan', 'asin', 'acos', 'atan', 'atan2', 'sinh',
                 'cosh', 'tanh', # libc.c
                 'luaS_newlstr', 'luaH_next', 'luaH_set', 'luaH_setnum', 'luaC_step', # core.c
+                'luaH_get', 'luaH_getnum', 'luaH_getstr', 'luaH_getn', # chains.c
                 'luaV_execute', 'luaD_callhook', 'luaE_newthread', # interpreter.c
                 'luaK_posfix', 'lua_tointeger', # numbers.c
                 'strbuf_new', 'strbuf_init', 'strbuf_free', 'strbuf_resize', 'lua_next'] # json.c
@@ -16,7 +17,7 @@ endforeach
 interpreter_lib = static_library('hf_interpreter', files('interpreter.c'),
   c_args: ['-ffp-contract=off', '-O2', '-fno-sanitize=all'], include_directories: inc,
   dependencies: lua_dep.partial_dependency(compile_args: true))
-script_lib = static_library('hf_script', files('api.c', 'call.c', 'commands.c', 'core.c', 'costs.c', 'exact.c', 'format.c', 'functions.c',
+script_lib = static_library('hf_script', files('api.c', 'call.c', 'chains.c', 'commands.c', 'core.c', 'costs.c', 'exact.c', 'format.c', 'functions.c',
     'json.c', 'libc.c', 'machine.c', 'memory.c', 'msgpack.c', 'numbers.c', 'pack.c', 'pattern.c', 'probe.c', 'readers.c', 'rights.c',
     'sandbox.c', 'search.c', 'spellings.c', 'value.c'),
   objects: interpreter_lib.extract_all_objects(recursive: false), c_args: '-ffp-contract=off', include_directories: inc,

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/args.h"
+#include "command/budget.h"
 #include "command/confine.h"
 #include "command/feed.h"
 #include "command/limit.h"
@@ -211,7 +212,8 @@ bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struc
     uint32_t topic_slot = cx->topic_slot;
     bool has_failed = false;
 
-    b.confinement = (struct hf_confinement){.store = cx->store, .user = cx->user, .is_heard = !out->discard};
+    b.confinement =
+        (struct hf_confinement){.store = cx->store, .user = cx->user, .is_heard = hf_apply_is_heard(cx, out)};
     if (hf_store_entered(cx->store) == 0) { /* all keys of a realm are in one shard */
         hf_confine_rows(&b.confinement, name.len != 0 ? name : hf_slice_str(HF_SQL_DEFAULT_DATABASE));
         cx->topic_slot = (uint32_t)b.confinement.slot + 1;

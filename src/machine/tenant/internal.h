@@ -21,13 +21,14 @@ void tenant_apply_complete(struct hf_apply_ctx *cx, struct hf_reader *in, struct
 void tenant_apply_switch(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
 
 /* limits.c */
-#define TENANT_LIMITS (5u + HF_COUNTS)
+#define TENANT_LIMITS (6u + HF_COUNTS)
 /* Appends the limits among the arguments from `first` on. */
 int tenant_plan_limits(struct hf_plan *plan, const struct hf_args *args, uint32_t first);
 /* Reads the rest of a payload. */
 void tenant_read_limits(struct hf_reader *in, struct hf_tenant *t);
-/* Appends TENANT_LIMITS pairs to a map. */
-void tenant_show_limits(const struct hf_tenant *t, struct hf_reply *out);
+uint32_t tenant_count_shown(struct hf_store *s);
+/* Appends that number of pairs to a map. */
+void tenant_show_limits(const struct hf_tenant *t, uint32_t n, struct hf_reply *out);
 
 /* list.c */
 int32_t tenant_slot_of_list(const struct hf_args *args);

@@ -100,7 +100,7 @@ static void show(struct hf_store *s, const struct page *p, struct hf_slice name,
     }
     for (struct hf_reader in = hf_reader(t.record.users); !in.failed && hf_reader_left(&in) != 0; n_users++)
         (void)hf_read_slice(&in);
-    hf_reply_map(out, RECORD_FIELDS + TENANT_LIMITS + (p->is_brief ? 0 : REALM_FIELDS));
+    hf_reply_map(out, RECORD_FIELDS + tenant_count_shown(s) + (p->is_brief ? 0 : REALM_FIELDS));
     hf_reply_bulk_str(out, "name");
     hf_reply_bulk(out, name);
     put_number(out, "realm", t.record.realm);
@@ -108,7 +108,7 @@ static void show(struct hf_store *s, const struct page *p, struct hf_slice name,
     put_number(out, "slot", hf_hash_slot(name));
     put_number(out, "shard", shard_of(p, name));
     put_number(out, "users", n_users);
-    tenant_show_limits(&t, out);
+    tenant_show_limits(&t, tenant_count_shown(s), out);
     if (!p->is_brief)
         show_realms(s, &t, out);
 }

@@ -15,7 +15,7 @@
 #define LIMITS                                                                                                         \
     "[MAX-BYTES size:string] [EVICTION policy:string] [MAX-CONNECTIONS connections:integer] [REQUEST-RATE "            \
     "requests:integer] [BYTE-RATE rate:string] [MAX-PARTITIONS partitions:integer] [MAX-GROUPS groups:integer] "       \
-    "[MAX-LEASES leases:integer] [MAX-SESSIONS sessions:integer]"
+    "[MAX-LEASES leases:integer] [MAX-SESSIONS sessions:integer] [MAX-STEPS steps:integer]"
 
 static void local_use(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {

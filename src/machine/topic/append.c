@@ -2,6 +2,7 @@
 #include "topic/handlers.h"
 
 #include "base/mem.h"
+#include "command/budget.h"
 #include "command/feed.h"
 #include "command/monitor.h"
 #include "command/realm_limit.h"
@@ -333,7 +334,7 @@ static void produce(struct hf_apply_ctx *cx, const struct produce *r, struct hf_
     if (shortage != NULL) {
         hf_reply_error(out, shortage);
         cx->is_refused = true;
-    } else if (!find_partition(cx, r, batch, !out->discard, &t, &p, &problem)) {
+    } else if (!find_partition(cx, r, batch, hf_apply_is_heard(cx, out), &t, &p, &problem)) {
         topic_reply_problem(out, &problem);
     } else if (hold_refuses(cx->store, &t, &p, &problem)) {
         topic_reply_problem(out, &problem);

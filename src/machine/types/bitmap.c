@@ -314,6 +314,8 @@ static void read_bitpos(struct hf_read_ctx *cx, const struct hf_args *args, stru
  * are not in chunks. */
 #define WINDOW_BYTES (64u << 20)
 
+#define COMBINED_BYTES_A_STEP 16u
+
 /* What a string does to the result so far. */
 enum step {
     STEP_AND,
@@ -436,6 +438,9 @@ static void add_source(struct bitop *b, enum step step, const struct source *sou
     struct hf_slice part;
     struct hf_row row;
 
+    if (!hf_store_charge(b->store, (end > from ? end - from : 0) / COMBINED_BYTES_A_STEP +
+                                       (step == STEP_AND ? n / HF_BYTES_A_STEP : 1)))
+        return;
     if (from < end && hf_store_find_string(b->store, source->key, &row, &string)) {
         for (; at < end; at += part.len) {
             part = read_part(b->store, &string, at, end);
@@ -490,7 +495,7 @@ static void store_result(struct hf_apply_ctx *cx, struct bitop *b, struct hf_sli
         return;
     b->result = hf_malloc(n);
     b->common = b->operation->first == STEP_ONCE ? hf_malloc(n) : NULL;
-    for (uint64_t from = 0; from < b->len; from += n) {
+    for (uint64_t from = 0; from < b->len && hf_store_charge(cx->store, n / COMBINED_BYTES_A_STEP); from += n) {
         n = b->len - from < n ? b->len - from : n;
         compute_window(b, from, n);
         hf_store_write_string(cx->store, to, cx->revision, from, hf_slice(b->result, n));

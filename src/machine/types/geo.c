@@ -8,6 +8,7 @@
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "store/meter.h"
 #include "types/geohash.h"
 #include "types/types.h"
 
@@ -24,7 +25,8 @@
 #define HF_ERR_SEARCH_LARGE "ERR nothing was done: more than 4194304 members are near, search in a smaller area"
 _Static_assert(SEARCH_MAX == 4194304, "the text above names the limit");
 /* Members for which it pays to look at the parts of a cell. */
-#define SPLIT_MIN 256u
+#define MEASURE_STEPS 15u /* of a distance */
+#define SPLIT_MIN     256u
 
 enum order { ORDER_NONE, ORDER_ASC, ORDER_DESC };
 
@@ -270,7 +272,7 @@ static int compare_found_back(const void *a, const void *b)
 /* Sorts what was found as the search asks, and forgets what it does not. */
 static void cut(struct finder *f)
 {
-    if (f->n != 0 && f->search->order != ORDER_NONE)
+    if (f->n != 0 && f->search->order != ORDER_NONE && hf_store_charge(f->store, hf_sort_steps(f->n, 0)))
         qsort(f->at, f->n, sizeof f->at[0], f->search->order == ORDER_ASC ? compare_found : compare_found_back);
     if (f->search->count != 0 && f->n > f->search->count)
         f->n = (uint32_t)f->search->count;
@@ -287,6 +289,7 @@ static bool measure(void *data, const struct hf_item *item)
     struct hf_place place = hf_place_of(hf_item_score(item));
     struct found found = {.turn = f->n_seen, .rank = f->rank++};
 
+    (void)hf_store_charge(f->store, MEASURE_STEPS);
     f->is_full = f->n_seen++ == SEARCH_MAX;
     if (is_enough(f) || !hf_area_has(&f->area, &place, &found.distance))
         return !is_enough(f);
@@ -323,6 +326,7 @@ static void search_cell(struct finder *f, const struct hf_cell *cell)
         hf_store_items_walk(f->store, f->key, from, n, false, measure, f);
         return;
     }
+    (void)hf_store_charge(f->store, 4 * MEASURE_STEPS);
     n_parts = hf_cell_parts(cell, &f->area, parts);
     for (uint32_t i = 0; i < n_parts && !is_enough(f); i++)
         search_cell(f, &parts[i]);

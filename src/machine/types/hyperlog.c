@@ -22,6 +22,7 @@
 #include "command/ops.h"
 #include "command/rows.h"
 #include "store/long.h"
+#include "store/meter.h"
 #include "types/types.h"
 
 #include <math.h>
@@ -270,9 +271,12 @@ static int64_t estimate(const uint8_t *registers)
 
 /* ---- keys ---------------------------------------------------------------------------------------- */
 
+#define REGISTERS_STEPS (N_REGISTERS / 8) /* for reading or writing all of them */
+
 /* What there is to know of a string that may be a HyperLogLog. One that is longer has too many registers. */
 static struct hf_slice read_start(struct hf_store *store, const struct hf_string *string)
 {
+    (void)hf_store_charge(store, REGISTERS_STEPS);
     return hf_store_read_start(store, string, LONGEST_BYTES + 1);
 }
 
@@ -367,6 +371,7 @@ static void apply_pfadd(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     if (is_found && old.ptr[FORM_AT] == DENSE) {
         add_to_dense(old, &elements, n, &changed);
     } else {
+        (void)hf_store_charge(cx->store, REGISTERS_STEPS);
         memset(registers, 0, sizeof registers);
         if (is_found && !may_merge(registers, &row, old, out))
             return;
@@ -424,6 +429,7 @@ static void apply_pfmerge(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
     for (uint32_t i = 0; i < n; i++)
         if (!merge_key(cx, hf_read_slice(&keys), registers, &form, out))
             return;
+    (void)hf_store_charge(cx->store, REGISTERS_STEPS);
     put_string(&merged, registers, form);
     if (hf_apply_may_copy(cx, merged.len, out)) {
         if (!hf_store_peek(cx->store, to, &row)) /* else it keeps its expiry or lease */
@@ -465,6 +471,7 @@ static void read_pfcount(struct hf_read_ctx *cx, const struct hf_args *args, str
         if (!may_merge(registers, &row, start, out))
             return;
     }
+    (void)hf_store_charge(cx->store, REGISTERS_STEPS);
     hf_reply_int(out, estimate(registers));
 }
 

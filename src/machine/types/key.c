@@ -254,7 +254,7 @@ static bool visit_key(void *data, struct hf_slice key, const struct hf_row *row)
         return false;
     if (w->type != NULL && !hf_slice_is(*w->type, hf_type_name(row->type)))
         return true;
-    if (w->has_pattern && !hf_glob_match(w->pattern, key, false))
+    if (w->has_pattern && !hf_match_counted(w->cx->store, w->pattern, key, false))
         return true;
     if (is_foreign(w, key))
         return true;

@@ -7,11 +7,13 @@
 #include "command/args.h"
 #include "command/rows.h"
 #include "store/long.h"
+#include "store/meter.h"
 #include "types/types.h"
 
 #include "base/mem.h"
 
-#define COLUMNS 64u
+#define COLUMNS      64u
+#define CELLS_A_STEP 128u
 
 /* The product of both lengths, with COLUMNS added to each. It takes about 10 ms and 32 MiB. Redis' default settings
  * allow strings of 11584 bytes each; these are 16320. */
@@ -205,7 +207,7 @@ static void read_lcs(struct hf_read_ctx *cx, const struct hf_args *args, struct 
         error = copy_string(cx, args->at[2], a.len, &b);
     if (error) {
         hf_reply_error(out, error);
-    } else {
+    } else if (hf_store_charge(cx->store, (a.len + COLUMNS) * (b.len + COLUMNS) / CELLS_A_STEP + a.len + b.len)) {
         struct strings s = {.a = hf_buf_slice(&a), .b = hf_buf_slice(&b)};
 
         reply_strings(&s, &options, out);

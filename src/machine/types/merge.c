@@ -3,7 +3,9 @@
 
 #include "base/heap.h"
 #include "base/mem.h"
+#include "command/args.h"
 #include "entry/entry.h"
+#include "store/meter.h"
 
 #include <string.h>
 
@@ -111,7 +113,7 @@ void hf_merge_walk(struct hf_merge *m, uint32_t base, bool (*cb)(void *data, str
 
         take_name(m, s, member);
         s->i++;
-        go_on = cb(data, hf_buf_slice(&m->name), score);
+        go_on = cb(data, hf_buf_slice(&m->name), score) && hf_store_charge(m->store, 1);
     }
 }
 
@@ -122,7 +124,7 @@ bool hf_merge_find(struct hf_merge *m, uint32_t source, double *score)
     struct hf_item item;
     int order = 1;
 
-    if (s->n == 0)
+    if (!hf_store_charge(m->store, 1 + m->name.len / HF_BYTES_A_STEP) || s->n == 0)
         return false;
     if (!s->is_passed) {
         if (!hf_store_item_get(m->store, s->key, hf_buf_slice(&m->name), &item))
@@ -161,6 +163,7 @@ void hf_merge_union(struct hf_merge *m, void (*add)(void *data, uint32_t source,
                     bool (*end)(void *data, struct hf_slice name), void *data)
 {
     struct hf_heap heap = {0};
+    uint64_t heap_steps = hf_sort_steps(m->n_sources, 0) / m->n_sources;
     struct hf_merge_source *s;
     bool go_on = true;
 
@@ -170,6 +173,7 @@ void hf_merge_union(struct hf_merge *m, void (*add)(void *data, uint32_t source,
     while (go_on && (s = hf_heap_first(&heap)) != NULL) {
         take_name(m, s, &s->at[s->i]);
         do {
+            (void)hf_store_charge(m->store, heap_steps);
             if (add)
                 add(data, (uint32_t)(s - m->sources), s->at[s->i].score);
             s->i++;

@@ -144,6 +144,7 @@ void hf_subscribers_list(struct hf_store *store, enum hf_subscription kind,
 }
 
 struct receivers {
+    struct hf_store *store;
     struct hf_slice channel;
     uint64_t n;
 };
@@ -152,13 +153,13 @@ static void add_if_matching(void *data, const struct hf_subscribers *pattern)
 {
     struct receivers *r = data;
 
-    if (hf_glob_match(pattern->name, r->channel, false))
+    if (hf_match_counted(r->store, pattern->name, r->channel, false))
         r->n += pattern->count;
 }
 
 static uint64_t count_receivers(struct hf_store *store, struct hf_slice channel, bool is_shard)
 {
-    struct receivers r = {channel, 0};
+    struct receivers r = {store, channel, 0};
 
     r.n = hf_store_subscribers_count(store, is_shard ? HF_SUBSCRIPTION_SHARD : HF_SUBSCRIPTION_CHANNEL, channel);
     if (!is_shard)

@@ -5,9 +5,11 @@
  * level is the setting "level", in decimal, and never decreases. */
 #include "base/util.h"
 #include "command/args.h"
+#include "command/budget.h"
 #include "command/hidden.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "entry/level.h"
 #include "types/types.h"
 
 #include <inttypes.h>
@@ -104,6 +106,8 @@ static void apply_level(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     hf_apply_payload_end(in, HF_COMMAND_LEVEL);
     if (hf_store_setting_get(cx->store, hf_slice_str(level_name), &value) && !hf_parse_int64(value, &present))
         present = 1;
+    if (level >= HF_LEVEL_WORK && present > HF_LEVEL_FIRST && present < HF_LEVEL_WORK)
+        hf_store_setting_put(cx->store, hf_slice_str(HF_SETTING_STEPS_WAIVED), hf_slice_str("yes"));
     if (level > present) {
         present = level;
         snprintf(text, sizeof text, "%" PRIu32, level);

@@ -11,6 +11,7 @@
 #include "command/ops.h"
 #include "command/rows.h"
 #include "store/long.h"
+#include "store/meter.h"
 #include "types/types.h"
 
 #include "base/mem.h"
@@ -18,7 +19,8 @@
 #include <stdlib.h>
 
 #define VALUES_MAX       (4 * HF_ITEMS_WORK_MAX) /* that a reply has: some for each element */
-#define NUMBER_BYTES_MAX 1024u                   /* of a weight; what is longer is no number */
+#define VALUE_STEPS      4u
+#define NUMBER_BYTES_MAX 1024u /* of a weight; what is longer is no number */
 
 enum order_flags {
     ORDER_DESC = 1 << 0,
@@ -84,6 +86,8 @@ static bool look_up(struct hf_read_ctx *cx, const struct pattern *p, struct hf_s
     *value = element;
     if (p->kind == PATTERN_ELEMENT || p->kind == PATTERN_NOTHING)
         return p->kind == PATTERN_ELEMENT;
+    if (!hf_store_charge(cx->store, 1))
+        return false;
     key->len = 0;
     hf_buf_put(key, p->before.ptr, p->before.len);
     hf_buf_put(key, element.ptr, element.len);
@@ -277,6 +281,8 @@ static bool sort_key(struct sort *s, struct hf_slice key, struct hf_reply *out)
         s->order.by.len = 0;
     }
     is_short = load(s, key);
+    if (!(s->order.flags & ORDER_NONE) && !hf_store_charge(s->cx->store, hf_sort_steps(s->n, s->names.len)))
+        return false;
     /* Others need not wait for the order, unless there is more to look up. */
     if (s->order.n_gets == 0 && !has_star(s->order.by) && !hf_read_has_all(s->cx, 30 * (uint64_t)s->n))
         return false;
@@ -311,6 +317,8 @@ static bool put_values(struct sort *s, struct hf_reply *out, struct hf_buf *kept
     uint64_t n = count_values(s);
     size_t start = bytes->len;
 
+    if (s->cx->store != NULL && !hf_store_charge(s->cx->store, VALUE_STEPS * n))
+        n = 0;
     patterns[0].kind = PATTERN_ELEMENT;
     for (uint32_t i = 0; i < s->order.n_gets; i++)
         patterns[i] = parse_pattern(s->order.gets[i]);

@@ -24,7 +24,7 @@ static bool visit_item(void *data, const struct hf_item *item)
 
     if (hf_read_is_due(w->cx, item->expires_at_ms) || hf_read_is_too_long(w->cx, w->out, w->start))
         return false;
-    if (w->has_pattern && !hf_glob_match(w->pattern, item->name, false))
+    if (w->has_pattern && !hf_match_counted(w->cx->store, w->pattern, item->name, false))
         return true;
     if (w->has_names)
         hf_reply_bulk(w->out, item->name);

@@ -82,6 +82,8 @@ void hf_scores_store(struct hf_apply_ctx *cx, struct hf_slice to, struct hf_scor
 {
     if (!hf_apply_may_copy(cx, s->names.len + s->n * sizeof(double), out))
         return;
+    if (!hf_store_charge(cx->store, hf_sort_steps(s->n, s->names.len)))
+        return;
     hf_scores_sort(s);
     hf_store_del(cx->store, to);
     for (uint32_t i = 0; i < s->n; i++)

@@ -80,6 +80,7 @@ struct hf_config {
     uint64_t state_memory, commit_interval_ms, commit_bytes_max, cache_bytes, dirty_bytes, page_cache_bytes;
     uint64_t free_disk_min, keys_reserve_bytes, topic_bytes_max, topics_bytes_max, sql_bytes_max;
     uint64_t script_steps, script_memory; /* cluster-wide; scripts read them from the state */
+    uint64_t apply_steps;                 /* likewise */
     uint64_t apply_memory;                /* likewise */
     uint64_t topic_block_bytes;           /* cluster-wide; topics read it from the state */
     char *topic_defaults[HF_DEFAULTS];    /* likewise */

@@ -93,6 +93,8 @@ uint32_t hf_config_replicated_value(struct hf_slice name, struct hf_slice value,
             return HF_LEVEL_ZONES;
         if (hf_slice_is(name, "apply-memory"))
             return HF_LEVEL_BUDGET;
+        if (hf_slice_is(name, "apply-steps"))
+            return HF_LEVEL_WORK;
         if (hf_slice_is(name, "shard-rules"))
             return HF_LEVEL_UNTAGGED;
         if (hf_slice_is(name, "script-memory"))

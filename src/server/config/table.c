@@ -275,6 +275,9 @@ const struct hf_setting hf_settings_table[] = {
     {"apply-memory", BYTES, AT(apply_memory), "0", 0, 1024 * GB, REPLICATED, NULL, NULL, NULL,
      "memory for applying one request; a request that needs more has no effect. 0 = a third of the memory that the "
      "smallest member of the shard has beyond its state-memory. Requires feature level 7"},
+    {"apply-steps", NUMBER, AT(apply_steps), "0", 5000000, UINT64_C(1000000000000), REPLICATED, NULL, NULL, NULL,
+     "work for one request, in steps of about 10 ns, outside tenants and in those without max-steps; a request that "
+     "takes more has no effect. 0 = 100000000 in tenants, and no limit outside. Requires feature level 8"},
     {"script-steps", NUMBER, AT(script_steps), "500000000", 10000, UINT64_C(1000000000000), REPLICATED, NULL, NULL,
      NULL,
      "amount of work after which a script is aborted and rolled back. A step is one Lua instruction or about 10 ns of "

@@ -257,6 +257,8 @@ bool hf_setting_check(const struct hf_setting *s, const char *value, uint64_t *n
         *number = (uint64_t)v;
         break;
     }
+    if (*number == 0 && strcmp(s->value, "0") == 0) /* a default of 0 has a meaning of its own, outside the range */
+        return true;
     if (*number < s->low || *number > s->high) {
         hf_setting_format_limit(low, sizeof low, s->type, s->low);
         hf_setting_format_limit(high, sizeof high, s->type, s->high);

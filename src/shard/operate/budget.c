@@ -15,6 +15,7 @@ void hf_operate_budget_on_setting(struct hf_operator *o, struct hf_slice name, s
         HF_LOG_WARN("operate", "this upgraded cluster does not limit the memory of a request, which can end all nodes",
                     "remedy=\"%s\"", "CONFIG SET apply-memory 0 enables the default limit");
     hf_gauge_set(o->budget.gauge, (int64_t)o->budget.settings.bytes);
+    hf_gauge_set(o->budget.steps_gauge, (int64_t)o->budget.settings.steps);
 }
 
 static void on_recorded(struct hf_propose_req *req, enum hf_fate fate, struct hf_slice reply)

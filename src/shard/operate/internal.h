@@ -126,7 +126,7 @@ struct hf_operator {
         struct hf_budget_settings settings;
         struct hf_propose_req write;
         bool is_recording;
-        struct hf_gauge *gauge;
+        struct hf_gauge *gauge, *steps_gauge;
     } budget;
     struct hf_plan plan;
 };

@@ -170,6 +170,7 @@ int hf_operator_open(struct hf_env *env, const struct hf_operator_config *config
                                       .users_save = hf_operate_users_save,
                                       .finalize = hf_operate_finalize};
     o->budget.gauge = hf_stats_gauge(stats, HF_METRIC_BUDGET, NULL, HF_METRIC_BUDGET_HELP);
+    o->budget.steps_gauge = hf_stats_gauge(stats, HF_METRIC_STEPS_LIMIT, NULL, HF_METRIC_STEPS_LIMIT_HELP);
     hf_operate_backups_open(o, stats);
     hf_operate_settings_open(o);
     hf_operate_awaited_open(o);

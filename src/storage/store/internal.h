@@ -188,6 +188,7 @@ struct store_runs {
 /* See meter.c. */
 struct meter {
     struct hf_meter now;
+    uint64_t began, reported; /* values of work.steps: when `now` was set, and in HF_METRIC_STEPS */
     struct metered_key *keys; /* those counted in this entry; open addressing */
     uint32_t n_keys, n_slots;
     uint64_t epoch;
@@ -262,7 +263,7 @@ struct hf_store {
     struct settings settings;
     struct leases leases;
     struct sessions sessions;
-    uint64_t work;
+    struct work work;
     uint64_t expiries_set; /* by this entry */
     uint64_t digest[2];    /* of keys and settings; meta.digest adds leases, sessions and the broker's rows */
     uint64_t keys_expiring;
@@ -274,7 +275,7 @@ struct hf_store {
 
     struct {
         struct hf_gauge *dirty_bytes, *cache_bytes, *cache_rows, *reusable_bytes, *run_bytes, *keys;
-        struct hf_counter *hits, *misses, *expired, *evicted, *over_budget;
+        struct hf_counter *hits, *misses, *expired, *evicted, *over_budget, *over_steps, *steps;
     } stats;
 };
 
@@ -421,12 +422,19 @@ void changes_free(struct changes *c);
 /* usage.c: like changes_note. Requires s->usage. */
 void usage_note_change(struct hf_store *s, const struct row *r, bool is_gone);
 
+static inline bool meter_is_spent(const struct hf_store *s)
+{
+    return s->work.steps > s->work.end - 1;
+}
+
 /* ---- pause.c -------------------------------------------------------------------------------------------- */
 
 /* Whether the running read may continue. No borrowed data may be in use, even inside the store. */
 bool pauses_allow(struct hf_store *s);
 static inline bool store_may_read(struct hf_store *s)
 {
+    if (meter_is_spent(s) && !hf_store_fits(s, 0))
+        return false;
     return !s->pauses || pauses_allow(s);
 }
 /* Requires notes. Records that the read depends on the whole state, so any applied entry invalidates it. */
@@ -588,10 +596,27 @@ void meter_free(struct meter *m);
 #define WORK_CHANGE_ITEM 120u
 #define WORK_VISIT       5u
 #define WORK_VISIT_KEY   30u
-#define WORK_BYTES       64u /* bytes per unit */
+#define WORK_BYTES       HF_BYTES_A_STEP
 static inline void store_worked(struct hf_store *s, uint64_t steps)
 {
-    s->work += steps;
+    s->work.steps += steps;
+}
+/* The same for work that hf_store_work omits, because scripts of earlier releases do not pay for it. */
+static inline void store_charge(struct hf_store *s, uint64_t steps)
+{
+    s->work.steps += steps;
+    s->work.charged += steps;
+}
+/* For a call that hashes and compares this key, and that reads or writes so many bytes of values. */
+static inline void store_worked_on(struct hf_store *s, struct hf_slice key, uint64_t steps, uint64_t bytes)
+{
+    store_worked(s, steps);
+    store_charge(s, (2 * key.len + bytes) / WORK_BYTES);
+}
+static inline void store_report_work(struct hf_store *s)
+{
+    hf_counter_add(s->stats.steps, s->work.steps - s->meter.reported);
+    s->meter.reported = s->work.steps;
 }
 
 /* ---- bookkeeping shared by store.c and others ------------------------------------------------------ */

@@ -36,6 +36,14 @@ static bool item_is_live(const struct hf_store *s, const struct item *item)
 
 /* ---- reading ------------------------------------------------------------------------------------- */
 
+/* Reads the item at the end of the path for a caller. A visit looks up the key again for each leaf, and the number of
+ * leaves differs between nodes, so each item pays a part of that. */
+static bool show_item(struct hf_store *s, const struct path *p, struct hf_item *out)
+{
+    store_charge(s, ((uint64_t)p->item.name_len + p->item.value_len + row_key_len(p->at[0].row) / 8) / WORK_BYTES);
+    return tree_item(s, &p->item, out);
+}
+
 /* Reads the score of the item that the path has found by name. */
 static bool read_score(struct hf_store *s, const struct path *p, double *score)
 {
@@ -56,7 +64,7 @@ bool hf_store_items_info(struct hf_store *s, struct hf_slice key, struct hf_item
     const struct row *root = find_root(s, key);
     struct item_sum sum;
 
-    store_worked(s, WORK_FIND);
+    store_worked_on(s, key, WORK_FIND, 0);
     if (!root || root->value_len < SUM_BYTES)
         return false;
     sum_read(row_value(root).ptr, &sum);
@@ -76,9 +84,9 @@ bool hf_store_item_get(struct hf_store *s, struct hf_slice key, struct hf_slice 
     struct row *root = find_root(s, key);
     struct path p;
 
-    store_worked(s, WORK_FIND_ITEM);
+    store_worked_on(s, key, WORK_FIND_ITEM, name.len);
     return root && tree_find(s, root, tree_position(s, name), name, &p) && item_is_live(s, &p.item) &&
-           tree_item(s, &p.item, out);
+           show_item(s, &p, out);
 }
 
 bool hf_store_item_at(struct hf_store *s, struct hf_slice key, uint64_t rank, struct hf_item *out)
@@ -86,8 +94,8 @@ bool hf_store_item_at(struct hf_store *s, struct hf_slice key, uint64_t rank, st
     struct row *root = find_root(s, key);
     struct path p;
 
-    store_worked(s, WORK_FIND_ITEM);
-    return root && tree_find_rank(s, root, rank, &p) && item_is_live(s, &p.item) && tree_item(s, &p.item, out);
+    store_worked_on(s, key, WORK_FIND_ITEM, 0);
+    return root && tree_find_rank(s, root, rank, &p) && item_is_live(s, &p.item) && show_item(s, &p, out);
 }
 
 bool hf_store_item_rank(struct hf_store *s, struct hf_slice key, struct hf_slice name, uint64_t *rank)
@@ -97,7 +105,7 @@ bool hf_store_item_rank(struct hf_store *s, struct hf_slice key, struct hf_slice
     struct path p;
     double score;
 
-    store_worked(s, 2 * WORK_FIND_ITEM);
+    store_worked_on(s, key, 2 * WORK_FIND_ITEM, 2 * name.len);
     if (!root || !tree_find(s, root, tree_position(s, name), name, &p) || !item_is_live(s, &p.item))
         return false;
     if (row_type(root) == HF_TYPE_ZSET) {
@@ -123,11 +131,13 @@ static uint64_t visit_leaf(struct hf_store *s, struct path *p, uint64_t *left, h
         if (item_is_live(s, &p->item)) {
             struct hf_item item;
 
-            if (!tree_item(s, &p->item, &item))
+            if (!show_item(s, p, &item))
                 return 0;
             store_worked(s, WORK_VISIT);
             go_on = cb(data, &item);
             *left = go_on && *left != 0 ? *left - 1 : 0;
+        } else {
+            store_charge(s, 1);
         }
         if (!tree_next(p))
             return p->is_last ? 0 : position + 1;
@@ -141,7 +151,7 @@ uint64_t hf_store_items_visit(struct hf_store *s, struct hf_slice key, uint64_t 
 {
     struct path p;
 
-    store_worked(s, WORK_FIND_ITEM);
+    store_worked_on(s, key, WORK_FIND_ITEM, 0);
     do {
         struct row *root = find_root(s, key);
 
@@ -159,7 +169,7 @@ static uint64_t see_on(struct hf_store *s, struct path *p, uint64_t n_max, hf_st
     uint64_t n = 0;
 
     do {
-        if (!tree_item(s, &p->item, &item))
+        if (!show_item(s, p, &item))
             return 0;
         store_worked(s, WORK_VISIT);
         *go_on = cb(data, &item);
@@ -188,7 +198,7 @@ static uint64_t see_back(struct hf_store *s, struct path *p, uint64_t n_max, hf_
                 break;
             last = at[--n_before];
         }
-        if (!item_read(leaf, last, &p->item) || !tree_item(s, &p->item, &item))
+        if (!item_read(leaf, last, &p->item) || !show_item(s, p, &item))
             return 0;
         store_worked(s, WORK_VISIT);
         *go_on = cb(data, &item);
@@ -201,7 +211,7 @@ void hf_store_items_walk(struct hf_store *s, struct hf_slice key, uint64_t rank,
 {
     bool go_on = true;
 
-    store_worked(s, WORK_FIND_ITEM);
+    store_worked_on(s, key, WORK_FIND_ITEM, 0);
     while (n != 0 && go_on && s->err == 0) {
         struct row *root = find_root(s, key);
         uint64_t n_seen;
@@ -223,7 +233,7 @@ uint64_t hf_store_items_before(struct hf_store *s, struct hf_slice key, const st
     struct row *root = find_root(s, key);
     struct path p;
 
-    store_worked(s, WORK_FIND_ITEM);
+    store_worked_on(s, key, WORK_FIND_ITEM, bound->name.len);
     if (!root)
         return 0;
     HF_ASSERT(is_by_place(root));
@@ -312,7 +322,7 @@ bool hf_store_item_put(struct hf_store *s, struct hf_slice key, enum hf_type typ
     struct path p;
     bool is_new;
 
-    store_worked(s, WORK_CHANGE_ITEM);
+    store_worked_on(s, key, WORK_CHANGE_ITEM, 2 * (item->name.len + item->value.len));
     if (!root)
         return false;
     HF_ASSERT(type == HF_TYPE_HASH || type == HF_TYPE_SET);
@@ -352,7 +362,7 @@ bool hf_store_score_put(struct hf_store *s, struct hf_slice key, uint64_t versio
     struct path p;
     bool is_new;
 
-    store_worked(s, 2 * WORK_CHANGE_ITEM);
+    store_worked_on(s, key, 2 * WORK_CHANGE_ITEM, 4 * name.len);
     if (!root)
         return false;
     HF_ASSERT(score == score);
@@ -384,7 +394,7 @@ bool hf_store_item_del(struct hf_store *s, struct hf_slice key, uint64_t version
     double score = 0;
     struct path p;
 
-    store_worked(s, WORK_CHANGE_ITEM);
+    store_worked_on(s, key, WORK_CHANGE_ITEM, name.len);
     if (!store_may_change(s, 0))
         return false;
     HF_ASSERT(s->in_entry);
@@ -417,7 +427,7 @@ void hf_store_list_insert(struct hf_store *s, struct hf_slice key, uint64_t vers
     struct hf_item item = {.value = value};
     struct path p;
 
-    store_worked(s, WORK_CHANGE_ITEM);
+    store_worked_on(s, key, WORK_CHANGE_ITEM, 2 * value.len);
     HF_ASSERT(value.len <= HF_ITEM_BYTES_MAX);
     if (!root || !tree_find_gap(s, root, rank, &p))
         return;
@@ -431,7 +441,7 @@ void hf_store_list_set(struct hf_store *s, struct hf_slice key, uint64_t version
     struct hf_item item = {.value = value};
     struct path p;
 
-    store_worked(s, WORK_CHANGE_ITEM);
+    store_worked_on(s, key, WORK_CHANGE_ITEM, 2 * value.len);
     HF_ASSERT(value.len <= HF_ITEM_BYTES_MAX);
     if (!root || !tree_find_rank(s, root, rank, &p))
         return;
@@ -492,7 +502,7 @@ void hf_store_stream_add(struct hf_store *s, struct hf_slice key, uint64_t versi
     struct hf_bound bound = {.place = place, .name = name, .has_name = true};
     struct path p;
 
-    store_worked(s, WORK_CHANGE_ITEM);
+    store_worked_on(s, key, WORK_CHANGE_ITEM, 2 * name.len);
     if (!root || !tree_find_bound(s, root, &bound, &p))
         return;
     HF_ASSERT(!p.is_found);
@@ -505,7 +515,7 @@ void hf_store_stream_set(struct hf_store *s, struct hf_slice key, uint64_t versi
     struct row *root = open_root(s, key, HF_TYPE_STREAM, version, name.len);
     struct path p;
 
-    store_worked(s, WORK_CHANGE_ITEM);
+    store_worked_on(s, key, WORK_CHANGE_ITEM, 2 * name.len);
     if (root && tree_find_rank(s, root, rank, &p))
         put_in_stream(s, &p, version, place, name);
 }

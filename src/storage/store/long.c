@@ -105,7 +105,7 @@ bool hf_store_find_string(struct hf_store *s, struct hf_slice key, struct hf_row
 {
     struct row *r;
 
-    store_worked(s, WORK_FIND);
+    store_worked_on(s, key, WORK_FIND, 0);
     memset(out, 0, sizeof *out);
     if (!store_may_read(s))
         return false;
@@ -215,6 +215,7 @@ static void patch_chunk(struct hf_store *s, struct target *t, uint32_t number, u
     uint8_t name[4];
     struct path p;
 
+    store_charge(s, WORK_CHANGE_ITEM + (2 * t->name.len + CHUNK_BYTES) / WORK_BYTES);
     if (!root)
         return;
     hf_store_u32(name, __builtin_bswap32(number));

@@ -17,6 +17,7 @@
 #define OWN_ROW_BYTES    256u  /* ... with this overhead */
 #define RECENT_RANKS     4u
 #define SLOTS_MIN        256u
+#define CHARGE_MAX       (UINT64_C(1) << 41) /* above every limit, and far from an overflow */
 
 struct metered_key {
     uint64_t hash;
@@ -168,16 +169,45 @@ void meter_count_item(struct meter *m, const struct path *p, const struct hf_ite
 
 /* ---- the limit ----------------------------------------------------------------------------------- */
 
+static uint64_t steps_so_far(const struct hf_store *s)
+{
+    const struct hf_meter *m = &s->meter.now;
+
+    if (m->is_exceeded)
+        return m->steps;
+    return meter_is_spent(s) ? m->limit_steps + 1 : m->steps + (s->work.steps - s->meter.began);
+}
+
+/* The steps are checked between the leaves of a visit, which differ between nodes. So that the outcome does not, the
+ * steps take precedence over the memory, and their count ends with the first excess (R820). */
 bool hf_store_fits(struct hf_store *s, uint64_t bytes)
 {
     struct hf_meter *m = &s->meter.now;
+    bool is_over = meter_is_spent(s) || (m->limit_bytes != 0 && m->bytes + bytes > m->limit_bytes);
 
     /* The broker's code expects the rows that it has just written, so its commands are stopped after their end. */
-    if (m->limit_bytes != 0 && m->bytes + bytes > m->limit_bytes && s->err == 0 && s->number != HF_DATABASE_BROKER) {
+    if (is_over && s->err == 0 && s->number != HF_DATABASE_BROKER) {
+        m->steps = steps_so_far(s);
         m->is_exceeded = true;
         s->err = METER_ERROR;
     }
     return !m->is_exceeded;
+}
+
+bool hf_store_charge(struct hf_store *s, uint64_t steps)
+{
+    store_charge(s, hf_min_u64(steps, CHARGE_MAX));
+    if (!meter_is_spent(s))
+        return true;
+    (void)hf_store_fits(s, 0);
+    return false;
+}
+
+uint64_t hf_store_steps_left(const struct hf_store *s)
+{
+    if (s->work.end == 0)
+        return UINT64_MAX;
+    return meter_is_spent(s) ? 0 : s->work.end - 1 - s->work.steps;
 }
 
 uint64_t hf_store_meter_limit(const struct hf_store *s)
@@ -223,10 +253,15 @@ struct hf_meter hf_store_swap_meter(struct hf_store *s, struct hf_meter next)
 {
     struct hf_meter old = s->meter.now;
 
+    old.steps = steps_so_far(s);
+    if (old.limit_steps != 0 && next.limit_steps != 0)
+        next.steps = old.steps;
     meter_lift(s);
     s->meter.now = next;
-    if (old.is_exceeded)
-        hf_counter_add(s->stats.over_budget, 1);
+    s->meter.began = s->work.steps;
+    s->work.end = next.limit_steps != 0 ? s->work.steps + next.limit_steps + 1 - next.steps : 0;
+    if (old.is_exceeded && !hf_meter_is_over_steps(&next)) /* otherwise the enclosing request is the one that counts */
+        hf_counter_add(hf_meter_is_over_steps(&old) ? s->stats.over_steps : s->stats.over_budget, 1);
     if (next.limit_bytes == 0 && s->meter.scripts.len != 0) {
         if (old.is_exceeded)
             put_back_scripts(s);

@@ -161,6 +161,8 @@ static void register_stats(struct hf_store *s, struct hf_stats *st)
     s->stats.reusable_bytes = hf_stats_gauge(st, "store_reusable_bytes", NULL, HF_STORE_REUSABLE_HELP);
     s->stats.keys = hf_stats_gauge(st, "keyspace_keys", NULL, "Number of keys");
     s->stats.over_budget = hf_stats_counter(st, HF_METRIC_OVER_BUDGET, NULL, HF_METRIC_OVER_BUDGET_HELP);
+    s->stats.over_steps = hf_stats_counter(st, HF_METRIC_OVER_STEPS, NULL, HF_METRIC_OVER_STEPS_HELP);
+    s->stats.steps = hf_stats_counter(st, HF_METRIC_STEPS, NULL, HF_METRIC_STEPS_HELP);
     s->stats.hits = hf_stats_counter(st, "store_cache_hits_total", NULL, "Row lookups answered from memory");
     s->stats.misses = hf_stats_counter(st, "store_cache_misses_total", NULL, "Row lookups that read the database");
     s->stats.expired = hf_stats_counter(st, "keyspace_expired_total", NULL, "Keys deleted because they expired");

@@ -284,6 +284,7 @@ void hf_store_begin_pauses(struct hf_store *s, struct hf_pauses *p, bool has_not
 void hf_store_end_pauses(struct hf_store *s, struct hf_pauses *p)
 {
     s->pauses = NULL;
+    store_report_work(s);
     if (!p->notes)
         return;
     scan_free(p->notes->scan);

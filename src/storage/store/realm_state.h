@@ -42,12 +42,18 @@ static inline const struct realm_head *realms_head(const struct realms *t)
     return &t->heads[t->current].now;
 }
 
+struct work {
+    uint64_t steps;   /* all that were counted */
+    uint64_t charged; /* the part that hf_store_work omits */
+    uint64_t end;     /* the value of `steps` that exceeds the meter; 0 = none */
+};
+
 /* Between aside_begin and aside_end, the functions on keys use the given keyspace. They count no work or memory and
  * do not pause, so it does not matter when they run. */
 struct aside {
     uint8_t prefix[REALM_PREFIX_BYTES];
     unsigned selected;
-    uint64_t work;
+    struct work work;
     struct hf_meter meter;
     struct hf_pauses *pauses;
 };

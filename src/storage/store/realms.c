@@ -24,6 +24,7 @@ struct aside aside_begin(struct hf_store *s, uint64_t realm, uint32_t keyspace)
     s->selected = HF_DATABASE_BROKER;
     s->pauses = NULL;
     s->meter.now = (struct hf_meter){0};
+    s->work.end = 0;
     meter_lift(s);
     return before;
 }

@@ -43,7 +43,7 @@ uint64_t hf_store_durable_index(const struct hf_store *s)
 
 uint64_t hf_store_work(const struct hf_store *s)
 {
-    return s->work;
+    return s->work.steps - s->work.charged;
 }
 
 int64_t hf_store_log_time_ms(const struct hf_store *s)
@@ -204,6 +204,7 @@ void hf_store_end(struct hf_store *s, struct hf_slice entry_bytes)
         return;
     }
     HF_ASSERT(s->in_entry);
+    store_report_work(s);
     if (s->meter.n_keys != 0)
         meter_forget_keys(&s->meter);
     databases_end(s);
@@ -334,11 +335,13 @@ struct row *store_fetch(struct hf_store *s, struct hf_slice key)
 bool hf_store_get(struct hf_store *s, struct hf_slice key, struct hf_row *row)
 {
     struct row *r = store_may_read(s) ? store_fetch(s, key) : NULL;
+    bool is_found;
 
-    store_worked(s, WORK_FIND);
     if (r && row_type(r) == HF_TYPE_LONG && store_is_live(s, row_expires(r)))
         r = long_whole(s, r);
-    return r && fill(s, row, r);
+    is_found = r && fill(s, row, r);
+    store_worked_on(s, key, WORK_FIND, is_found && !type_has_items(row->type) ? row->value.len : 0);
+    return is_found;
 }
 
 static bool peek(struct hf_store *s, uint64_t hash, struct hf_slice key, struct hf_row *row)
@@ -393,7 +396,7 @@ bool hf_store_peek(struct hf_store *s, struct hf_slice key, struct hf_row *row)
     uint64_t hash = hf_store_hash_key(s, stored);
     bool is_found = may_read && peek(s, hash, stored, row);
 
-    store_worked(s, WORK_FIND);
+    store_worked_on(s, key, WORK_FIND, 0);
     if (store_has_notes(s))
         pauses_note(s, hash, key, is_found ? row->version : 0, is_found && row->lease == 0 ? row->expires_at_ms : 0);
     return is_found;
@@ -405,7 +408,7 @@ void hf_store_put(struct hf_store *s, struct hf_slice key, const struct hf_row *
     uint64_t hash = hf_store_hash_key(s, stored);
     struct cell *cell;
 
-    store_worked(s, WORK_CHANGE + row->value.len / WORK_BYTES);
+    store_worked_on(s, key, WORK_CHANGE + row->value.len / WORK_BYTES, 0);
     if (!store_may_change(s, 0))
         return;
     HF_ASSERT(s->in_entry);
@@ -447,6 +450,7 @@ static void touch(struct hf_store *s, struct hf_slice key, uint64_t version, int
     struct cell *cell;
     bool strips;
 
+    store_charge(s, WORK_CHANGE);
     if (!store_may_change(s, 0))
         return;
     HF_ASSERT(s->in_entry);
@@ -484,8 +488,8 @@ bool hf_store_del(struct hf_store *s, struct hf_slice key)
     struct cell *cell;
     bool was_live;
 
-    store_worked(s, WORK_CHANGE);
-    if (s->err != 0)
+    store_worked_on(s, key, WORK_CHANGE, 0);
+    if (s->err != 0 || (meter_is_spent(s) && !hf_store_fits(s, 0)))
         return false;
     HF_ASSERT(s->in_entry);
     key = store_key(s, key);

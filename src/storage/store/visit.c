@@ -143,6 +143,7 @@ static uint64_t visit_position(struct hf_store *s, struct range *g, uint32_t i, 
     for (; i < end && *go_on; i++) {
         struct found *r = &g->rows[i];
 
+        store_charge(s, WORK_VISIT_KEY + r->key_len / 8); /* for gathering it, also if it has expired */
         if (!store_judge(s, r->row.expires_at_ms, &r->row) && !g->has_dead && !scan_is_live(g->scan, &r->row))
             continue;
         if (g->scan && scan_has_touched(g->scan, hf_store_hash_key(s, store_key(s, found_key(g, r))), found_key(g, r)))

@@ -5,8 +5,9 @@
 
 #include <stdlib.h>
 
-const char *const tenant_limit_names[LIMITS] = {"max-bytes",      "max-connections", "request-rate", "byte-rate",
-                                                "max-partitions", "max-groups",      "max-leases",   "max-sessions"};
+const char *const tenant_limit_names[LIMITS] = {"max-bytes",  "max-connections", "request-rate",
+                                                "byte-rate",  "max-steps",       "max-partitions",
+                                                "max-groups", "max-leases",      "max-sessions"};
 
 /* ---- requests -------------------------------------------------------------------------------------------- */
 

@@ -37,12 +37,13 @@ static void take_limits(struct tenant_limits *to, const struct hf_tenant_limits 
     to->values[LIMIT_CONNECTIONS] = limits->rates.connections;
     to->values[LIMIT_REQUEST_RATE] = limits->rates.requests;
     to->values[LIMIT_BYTE_RATE] = limits->rates.bytes;
+    to->values[LIMIT_STEPS] = note->max_steps;
     to->values[LIMIT_PARTITIONS] = note->counts[HF_COUNT_PARTITIONS];
     to->values[LIMIT_GROUPS] = note->counts[HF_COUNT_GROUPS];
     to->values[LIMIT_LEASES] = note->counts[HF_COUNT_LEASES];
     to->values[LIMIT_SESSIONS] = note->counts[HF_COUNT_SESSIONS];
     for (int i = 0; i < LIMITS; i++)
-        to->is_given[i] = true;
+        to->is_given[i] = i != LIMIT_STEPS || note->max_steps != 0; /* the cluster may be below its feature level */
     to->eviction = limits->eviction <= HF_POLICY_VOLATILE_TTL ? hf_policy_names[limits->eviction] : NULL;
 }
 

@@ -40,6 +40,8 @@ static void print_help(void)
            "      --max-connections N     connections to each node\n"
            "      --request-rate N        requests per second to each node\n"
            "      --byte-rate SIZE        bytes per second on each node\n"
+           "      --max-steps N           work for one request, in steps of about 10 ns; at least 5000000, or 0\n"
+           "                              for the setting apply-steps\n"
            "      --max-partitions N, --max-groups N, --max-leases N, --max-sessions N\n"
            "                              (1000 each)\n\n"
            "Options that select a part of SOURCE; without them, import takes everything:\n"
@@ -206,6 +208,7 @@ int hf_tool_tenant(struct hf_tool *tool, int argc, char **argv)
         {"--max-connections", COUNT_LIMIT(c.limits, LIMIT_CONNECTIONS)},
         {"--request-rate", COUNT_LIMIT(c.limits, LIMIT_REQUEST_RATE)},
         {"--byte-rate", SIZE_LIMIT(c.limits, LIMIT_BYTE_RATE)},
+        {"--max-steps", COUNT_LIMIT(c.limits, LIMIT_STEPS)},
         {"--max-partitions", COUNT_LIMIT(c.limits, LIMIT_PARTITIONS)},
         {"--max-groups", COUNT_LIMIT(c.limits, LIMIT_GROUPS)},
         {"--max-leases", COUNT_LIMIT(c.limits, LIMIT_LEASES)},

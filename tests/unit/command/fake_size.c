@@ -101,3 +101,16 @@ bool hf_store_fits(struct hf_store *s, uint64_t bytes)
     (void)bytes;
     return true;
 }
+
+bool hf_store_charge(struct hf_store *s, uint64_t steps)
+{
+    (void)s;
+    (void)steps;
+    return true;
+}
+
+uint64_t hf_store_steps_left(const struct hf_store *s)
+{
+    (void)s;
+    return UINT64_MAX;
+}

@@ -6,8 +6,10 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/budget.h"
 #include "command/carrier.h"
 #include "command/local_ops.h"
+#include "command/nest.h"
 #include "command/operation.h"
 #include "command/realm.h"
 #include "command/status.h"
@@ -194,7 +196,8 @@ static bool debug_allowed(void *data)
     return ((struct harness *)data)->debug_allowed;
 }
 
-#define CACHE_BYTES (1u << 20)
+#define CACHE_BYTES     (1u << 20)
+#define SWEPT_STEPS_MAX 5000u
 
 static struct hf_store *open_store(const char *dir, const char *name, uint64_t cache_bytes, struct hf_stats *stats)
 {
@@ -433,8 +436,48 @@ static void create_realm(struct hf_store *s, uint64_t realm)
     hf_realm_put(s, realm, HF_REALM_LIVE, &note);
 }
 
+/* The limits of steps with which a command is tried. Each call of the store counts at least five steps. 0 = the end. */
+static uint64_t next_limit(uint64_t steps)
+{
+    return steps < SWEPT_STEPS_MAX ? steps + 5 + steps / 16 : 0;
+}
+
+/* The meter can stop the store at any call of a handler. Returns true once the command has run to its end. */
+static bool apply_until(struct hf_apply_ctx cx, const struct hf_command *cmd, struct hf_reader *in, uint64_t steps,
+                        struct hf_reply *out)
+{
+    struct hf_savepoint saved = hf_apply_save(&cx);
+    struct hf_reader rest = *in;
+
+    (void)hf_store_swap_meter(cx.store, (struct hf_meter){.limit_bytes = UINT64_C(1) << 50, .limit_steps = steps});
+    cmd->apply(&cx, &rest, out);
+    (void)hf_store_fits(cx.store, 0);
+    if (hf_store_swap_meter(cx.store, (struct hf_meter){0}).is_exceeded) {
+        hf_apply_undo(&cx, &saved);
+        out->buf.len = 0;
+        return false;
+    }
+    hf_store_keep(cx.store);
+    *in = rest;
+    return true;
+}
+
+static void apply_interrupted(struct hf_apply_ctx *cx, const struct hf_command *cmd, struct hf_reader *in,
+                              struct hf_reply *out)
+{
+    enum hf_guard guard = hf_guard_of(cmd);
+    bool may_be_nested = cmd->op <= HF_OP_MAX && !(cmd->flags & HF_CMD_NO_MULTI) && cmd->id != UINT16_MAX;
+
+    if (guard == HF_GUARD_UNDO || (may_be_nested && guard != HF_GUARD_CARRIER))
+        for (uint64_t steps = 1; steps != 0; steps = next_limit(steps))
+            if (apply_until(*cx, cmd, in, steps, out))
+                return;
+    cmd->apply(cx, in, out);
+}
+
 /* out: the last reply. Returns a sum over all of them. */
-static uint32_t apply_entry(struct hf_store *s, uint64_t realm, const struct hf_log_entry *e, struct hf_reply *out)
+static uint32_t apply_entry(struct hf_store *s, uint64_t realm, const struct hf_log_entry *e, bool is_interrupted,
+                            struct hf_reply *out)
 {
     uint32_t sum = 0;
     struct hf_slice bytes = hf_slice(e->data, e->len);
@@ -458,7 +501,10 @@ static uint32_t apply_entry(struct hf_store *s, uint64_t realm, const struct hf_
         ck_assert_ptr_nonnull(cmd);
         hf_prng_seed(&cx.prng, r.header.seed + position);
         out->buf.len = 0;
-        cmd->apply(&cx, &in, out);
+        if (is_interrupted)
+            apply_interrupted(&cx, cmd, &in, out);
+        else
+            cmd->apply(&cx, &in, out);
         ck_assert_msg(hf_reader_done(&in), "%s: its payload", cmd->name);
         sum = hf_crc32c(sum, out->buf.data, out->buf.len);
     }
@@ -478,7 +524,7 @@ static void append_entry(struct harness *h, struct hf_entry_writer *w, struct hf
     h->log = hf_realloc(h->log, (h->n_log + 1) * sizeof(h->log[0]));
     h->reply_sums = hf_realloc(h->reply_sums, (h->n_log + 1) * sizeof(h->reply_sums[0]));
     hf_entry_writer_free(w);
-    h->reply_sums[h->n_log] = apply_entry(h->store, h->realm, e, out);
+    h->reply_sums[h->n_log] = apply_entry(h->store, h->realm, e, false, out);
     h->log[h->n_log++] = e;
 }
 
@@ -499,7 +545,7 @@ static void check_replay(struct harness *h, bool is_discarding, uint64_t cache_b
     struct hf_reply out = {.discard = is_discarding};
 
     for (size_t i = 0; i < h->n_log; i++) {
-        uint32_t sum = apply_entry(again, h->realm, h->log[i], &out);
+        uint32_t sum = apply_entry(again, h->realm, h->log[i], !is_discarding, &out);
 
         /* A node that answers nobody applies the same; one that answers gives the same bytes. */
         ck_assert_uint_eq(sum, is_discarding ? 0 : h->reply_sums[i]);
@@ -534,6 +580,15 @@ static void run_read(struct harness *h, const struct hf_command *cmd, const stru
 
     if (cmd->flags & HF_CMD_NOGATE)
         cx.status = &h->status;
+    for (uint64_t steps = 1; steps != 0 && h->interrupts_reads; steps = next_limit(steps)) {
+        struct hf_read_ctx copy = cx;
+
+        (void)hf_store_swap_meter(h->store, (struct hf_meter){.limit_steps = steps});
+        cmd->read(&copy, args, out);
+        out->buf.len = 0;
+        if (!hf_store_swap_meter(h->store, (struct hf_meter){0}).is_exceeded)
+            break;
+    }
     cmd->read(&cx, args, out);
     if (!cx.needs_tick)
         return;

@@ -29,7 +29,8 @@ struct harness {
     size_t n_log;
     uint32_t *reply_sums; /* of each entry */
     struct hf_plan plan;
-    uint32_t n_ticks; /* requested by reads */
+    bool interrupts_reads; /* each read is first stopped by the meter at every step */
+    uint32_t n_ticks;      /* requested by reads */
     struct hf_client clients[HARNESS_CLIENTS];
     struct hf_local_ops ops;
     struct hf_operator_ops operator_ops;

@@ -12,7 +12,8 @@
  *   @quiet      omit the next reply, which is long or differs between the stores; it must not be an error
  *   @root       the next reply differs in a tenant; there the command runs in the root, and its reply is ignored
  *
- * After each script its log is applied to a second store, which must reach the same state. With HF_TEST_TENANT,
+ * After each script its log is applied to a second store, which must reach the same state, although its meter
+ * first stops each command at every step. With HF_TEST_TENANT,
  * the scripts run in the realm of a tenant. */
 #include "local/local.h"
 #include "suites.h"
@@ -119,6 +120,7 @@ static void run_script(const char *script, uint64_t realm, struct hf_buf *trace)
     bool in_answer = false, is_quiet = false, is_ignored = false;
 
     harness_open_in(&h, realm);
+    h.interrupts_reads = true;
     for (const char *p = script; *p != '\0';) {
         size_t n = strcspn(p, "\n");
         char *line = hf_malloc(n + 1);

@@ -16,6 +16,7 @@ const DEFAULTS = {
     'max-connections': 0,
     'request-rate': 0,
     'byte-rate': 0,
+    'max-steps': 0,
     'max-partitions': 1000,
     'max-groups': 1000,
     'max-leases': 1000,
@@ -35,7 +36,7 @@ function size_limit(row) {
 }
 
 function other_limits(row) {
-    const names = Object.keys(DEFAULTS).filter((name) => row[name] !== DEFAULTS[name]);
+    const names = Object.keys(DEFAULTS).filter((name) => name in row && row[name] !== DEFAULTS[name]);
 
     return names.map((name) => `${name} ${row[name].integer ?? row[name]}`).join(', ') || '–';
 }
