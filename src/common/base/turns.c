@@ -47,10 +47,12 @@ void hf_turns_give(struct hf_turns *t)
 
 void hf_turns_give_to_another(struct hf_turns *t)
 {
+    uint64_t ticket;
+
     pthread_mutex_lock(&t->lock);
-    t->now++;
+    ticket = ++t->now; /* the other's turn may be over before this thread wakes */
     pthread_cond_broadcast(&t->cond);
-    while (atomic_load_explicit(&t->next, memory_order_relaxed) == t->now)
+    while (atomic_load_explicit(&t->next, memory_order_relaxed) == ticket)
         pthread_cond_wait(&t->cond, &t->lock);
     await_turn(t);
     pthread_mutex_unlock(&t->lock);
