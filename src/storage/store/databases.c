@@ -105,7 +105,6 @@ static void swap_places(struct hf_store *s, unsigned a, unsigned b)
 {
     uint8_t place = s->places.of[a];
 
-    scan_lose(s);
     s->places.of[a] = s->places.of[b];
     s->places.of[b] = place;
 }

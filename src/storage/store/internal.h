@@ -235,7 +235,7 @@ struct hf_store {
     const struct hf_store_watch *watch; /* borrowed; may be NULL */
     struct hf_usage *usage;             /* borrowed; may be NULL */
     struct hf_pauses *pauses;           /* of the running read; NULL = none */
-    struct scan *scan;                  /* a paused scan, which is notified of changed keys */
+    struct hf_list paused;              /* the notes of paused reads, which are notified of changes */
     struct row *loaded;                 /* a clean row too large to cache; valid until the next read or hf_store_rest */
     struct hf_buf scratch;
     unsigned group_bits; /* STORE_GROUP_BITS; tests use fewer to provoke collisions */
@@ -437,11 +437,18 @@ static inline bool store_may_read(struct hf_store *s)
         return false;
     return !s->pauses || pauses_allow(s);
 }
-/* Requires notes. Records that the read depends on the whole state, so any applied entry invalidates it. */
-void pauses_note_all(struct hf_store *s);
-/* Requires notes. Records a lookup; version 0 means that the key is absent. */
-void pauses_note(struct hf_store *s, uint64_t hash, struct hf_slice key, uint64_t version, int64_t due_ms);
-void pauses_note_row(struct hf_store *s, uint64_t hash, struct hf_slice key, const struct row *r);
+/* What a read can depend on, besides the hash of a key and the number of a lease. */
+#define NOTED_ROOT           UINT64_MAX /* all its keys, which FLUSHALL deletes at once */
+#define NOTED_SUBSCRIBERS    (UINT64_MAX - 1)
+#define NOTED_KEYS_OF(realm) (UINT64_MAX - 2 - (realm))
+/* These three require notes. `expires` is the expiry column of the key, or 0 if it is absent. */
+void pauses_note_id(struct hf_store *s, uint64_t id);
+void pauses_note(struct hf_store *s, uint64_t hash, int64_t expires);
+void pauses_note_row(struct hf_store *s, uint64_t hash, const struct row *r);
+/* The paused reads that have noted this id must restart. */
+void pauses_touch_id(struct hf_store *s, uint64_t id);
+/* Call before a row changes or is deleted, and after one is created. */
+void pauses_touch(struct hf_store *s, const struct row *r, bool was_there);
 static inline bool store_has_notes(const struct hf_store *s)
 {
     return s->pauses && s->pauses->has_notes;
@@ -454,10 +461,6 @@ void scan_end(struct hf_store *s, struct scan *scan);
 void scan_reached(struct scan *scan, uint64_t next);
 /* Whether a key that has expired by now was live when the scan began. */
 bool scan_is_live(const struct scan *scan, const struct hf_row *row);
-/* Requires s->scan. Call before a row changes or is deleted, and after one is created. */
-void scan_touch(struct hf_store *s, const struct row *r, bool was_there);
-/* The same for many rows at once: the scan must restart. */
-void scan_lose(struct hf_store *s);
 bool scan_has_touched(const struct scan *scan, uint64_t hash, struct hf_slice key);
 /* Visits the keys that existed when the scan began and that it has not visited otherwise. Returns false if cb did. */
 bool scan_show_touched(struct scan *scan, hf_store_visit_cb cb, void *data);

@@ -129,8 +129,10 @@ void leases_forget_keys(struct leases *t)
     }
 }
 
-static void report(const struct hf_store *s, uint64_t id, bool is_renewal)
+static void report(struct hf_store *s, uint64_t id, bool is_renewal)
 {
+    if (!is_renewal)
+        pauses_touch_id(s, id);
     if (s->watch && !(id & HF_LEASE_IN_REALM))
         s->watch->on_lease(s->watch->data, id, is_renewal);
 }

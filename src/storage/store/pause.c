@@ -1,8 +1,8 @@
 /* pause.c: records what a long read has seen, and checks whether it has changed. See pause.h.
  *
- * Each key that the read looks up is recorded with its version. Every change creates a new version, except the removal
- * of expired items, which is detected by their expiry time. Beyond NOTES_MAX keys the read depends on the whole state,
- * and any applied entry invalidates it.
+ * The read records an id for each thing that it looks up: the hash of a key, or the number of its lease. While it
+ * pauses, every change is compared with these ids. Expiry is detected by the earliest expiry time, and a flushed or
+ * swapped database by its place. Beyond IDS_MAX keys the read depends on all keys of its realm.
  *
  * With that method, a scan of all keys would never finish while keys are being created and deleted. A scan therefore
  * returns the keys that existed at its start, by recording the first change of each key that it has not reached yet: a
@@ -14,23 +14,25 @@
 
 #include <string.h>
 
-#define NOTES_MAX   256u
+#define IDS_MAX     (1u << 20)
+#define SPACES_MAX  64u
 #define TOUCHED_MAX (1u << 20) /* changed keys that a scan can track */
 
-struct note {
-    uint64_t hash, version; /* 0 = the key was absent */
-    int64_t due_ms;         /* the key or one of its items expires then; 0 = never */
-    size_t key_at;
-    uint32_t key_len;
-    unsigned database;
+/* A database that was read, and where it was stored. */
+struct space {
     uint64_t realm;
+    unsigned number, place;
+    uint8_t prefix[REALM_PREFIX_BYTES];
 };
 
 struct hf_notes {
-    struct note at[NOTES_MAX];
-    uint32_t n;
-    struct hf_buf keys;
-    uint64_t index;    /* any entry after this one invalidates the read; 0 = the notes suffice */
+    struct hf_list_node in_paused;
+    uint64_t *ids; /* open addressing, at most half full; 0 = empty */
+    uint32_t n_ids, n_spaces;
+    unsigned bits;
+    struct space spaces[SPACES_MAX];
+    int64_t due_ms; /* a key or an item expires then */
+    bool is_changed;
     struct scan *scan; /* the scan in progress */
     uint64_t realm;    /* that was entered at the pause */
     enum hf_realm_state state;
@@ -38,74 +40,101 @@ struct hf_notes {
 
 /* ---- keys that were looked up ---------------------------------------------------------------------- */
 
-static struct note *find_note(struct hf_notes *t, uint64_t hash, struct hf_slice key)
+/* Returns the cell that has the id, or the empty one where it belongs. A collision only causes a restart. */
+static uint64_t *find_id(const struct hf_notes *t, uint64_t id)
 {
-    for (uint32_t i = t->n; i-- > 0;)
-        if (t->at[i].hash == hash && hf_slice_eq(hf_slice(t->keys.data + t->at[i].key_at, t->at[i].key_len), key))
-            return &t->at[i];
-    return NULL;
+    uint64_t i = id * UINT64_C(0x9e3779b97f4a7c15) >> (64 - t->bits);
+
+    while (t->ids[i] != 0 && t->ids[i] != id)
+        i = (i + 1) & ((1u << t->bits) - 1);
+    return &t->ids[i];
 }
 
-void pauses_note_all(struct hf_store *s)
+static void grow_ids(struct hf_notes *t)
 {
-    if (s->pauses->notes->index == 0)
-        s->pauses->notes->index = s->meta.applied_index;
+    uint64_t *old = t->ids;
+    size_t n_old = old ? (size_t)1 << t->bits : 0;
+
+    t->bits = old ? t->bits + 1 : 6;
+    t->ids = hf_calloc((size_t)1 << t->bits, sizeof *old);
+    for (size_t i = 0; i < n_old; i++)
+        if (old[i] != 0)
+            *find_id(t, old[i]) = old[i];
+    hf_free(old);
 }
 
-void pauses_note(struct hf_store *s, uint64_t hash, struct hf_slice key, uint64_t version, int64_t due_ms)
+void pauses_note_id(struct hf_store *s, uint64_t id)
 {
     struct hf_notes *t = s->pauses->notes;
-    struct note *note;
+    uint64_t *cell = find_id(t, id += id == 0);
 
-    if (t->index != 0 || find_note(t, hash, key))
-        return;
-    if (t->n == NOTES_MAX) {
-        pauses_note_all(s);
-        return;
-    }
-    note = &t->at[t->n++];
-    *note = (struct note){.hash = hash,
-                          .version = version,
-                          .due_ms = due_ms,
-                          .key_at = t->keys.len,
-                          .key_len = (uint32_t)key.len,
-                          .database = s->number,
-                          .realm = s->realms.entered};
-    hf_buf_put(&t->keys, key.ptr, key.len);
+    t->n_ids += *cell == 0;
+    *cell = id;
+    if (t->n_ids > 1u << (t->bits - 1))
+        grow_ids(t);
 }
 
-void pauses_note_row(struct hf_store *s, uint64_t hash, struct hf_slice key, const struct row *r)
+void pauses_touch_id(struct hf_store *s, uint64_t id)
 {
-    int64_t due_ms = 0;
-    struct item_sum sum;
+    HF_LIST_EACH (struct hf_notes, t, &s->paused, in_paused)
+        t->is_changed |= *find_id(t, id + (id == 0)) != 0;
+}
 
-    if (!r || !store_is_live(s, row_expires(r))) {
-        pauses_note(s, hash, key, 0, 0);
+static void note_space(struct hf_store *s)
+{
+    struct hf_notes *t = s->pauses->notes;
+    struct space *space;
+
+    for (uint32_t i = t->n_spaces; i-- > 0;)
+        if (t->spaces[i].realm == s->realms.entered && t->spaces[i].number == s->number)
+            return;
+    if (s->realms.entered == 0)
+        pauses_note_id(s, NOTED_ROOT);
+    if (t->n_spaces == SPACES_MAX) { /* only a read of several realms has so many */
+        t->is_changed = true;
         return;
     }
-    if (row_expires(r) > 0)
-        due_ms = row_expires(r);
-    if (type_has_items(row_type(r)) && r->value_len >= SUM_BYTES) {
+    space = &t->spaces[t->n_spaces++];
+    *space = (struct space){.realm = s->realms.entered, .number = s->number, .place = s->selected};
+    memcpy(space->prefix, s->realms.prefix, sizeof space->prefix);
+}
+
+static void note_due(struct hf_notes *t, int64_t due_ms)
+{
+    if (due_ms > 0 && due_ms < t->due_ms)
+        t->due_ms = due_ms;
+}
+
+void pauses_note(struct hf_store *s, uint64_t hash, int64_t expires)
+{
+    note_space(s);
+    pauses_note_id(s, s->pauses->notes->n_ids < IDS_MAX - 1 ? hash : NOTED_KEYS_OF(s->realms.entered));
+    if (expires < 0)
+        pauses_note_id(s, (uint64_t)-expires);
+    note_due(s->pauses->notes, expires);
+}
+
+void pauses_note_row(struct hf_store *s, uint64_t hash, const struct row *r)
+{
+    bool is_live = r && store_is_live(s, row_expires(r));
+    struct item_sum sum;
+
+    pauses_note(s, hash, is_live ? row_expires(r) : 0);
+    if (is_live && type_has_items(row_type(r)) && r->value_len >= SUM_BYTES) {
         sum_read(row_value(r).ptr, &sum);
-        if (sum.due != 0 && (due_ms == 0 || sum.due < due_ms))
-            due_ms = sum.due;
+        note_due(s->pauses->notes, sum.due);
     }
-    pauses_note(s, hash, key, row_version(r), due_ms);
 }
 
 static bool still_holds(struct hf_store *s, const struct hf_notes *t)
 {
-    bool holds = t->index == 0 || t->index == s->meta.applied_index;
+    bool holds = !t->is_changed && t->due_ms > s->meta.log_time_ms;
 
-    for (uint32_t i = 0; i < t->n && holds; i++) {
-        const struct note *note = &t->at[i];
-        struct hf_row row;
-
-        (void)hf_store_enter(s, note->realm);
-        hf_store_select(s, note->database);
-        if (!hf_store_peek(s, hf_slice(t->keys.data + note->key_at, note->key_len), &row))
-            row.version = 0;
-        holds = row.version == note->version && (note->due_ms == 0 || note->due_ms > s->meta.log_time_ms);
+    for (const struct space *space = t->spaces; space < t->spaces + t->n_spaces && holds; space++) {
+        (void)hf_store_enter(s, space->realm);
+        hf_store_select(s, space->number);
+        holds = s->selected == space->place &&
+                (space->realm == 0 || memcmp(space->prefix, s->realms.prefix, sizeof space->prefix) == 0);
     }
     return holds && s->err == 0;
 }
@@ -170,6 +199,7 @@ struct scan *scan_begin(struct hf_store *s, uint64_t next)
 
     if (!s->pauses || !s->pauses->has_notes || s->pauses->notes->scan)
         return NULL;
+    note_space(s);
     scan = hf_calloc(1, sizeof *scan);
     scan->place = s->selected;
     memcpy(scan->prefix, s->realms.prefix, sizeof scan->prefix);
@@ -220,9 +250,8 @@ static bool is_ahead(const struct hf_store *s, const struct scan *scan, const st
     return memcmp(row_key(r).ptr, scan->prefix, sizeof scan->prefix) == 0;
 }
 
-void scan_touch(struct hf_store *s, const struct row *r, bool was_there)
+static void scan_touch(struct hf_store *s, struct scan *scan, const struct row *r, bool was_there)
 {
-    struct scan *scan = s->scan;
     struct touched *t;
     struct hf_slice key;
     uint32_t *cell;
@@ -245,10 +274,13 @@ void scan_touch(struct hf_store *s, const struct row *r, bool was_there)
     scan->is_lost = scan->n == TOUCHED_MAX;
 }
 
-void scan_lose(struct hf_store *s)
+void pauses_touch(struct hf_store *s, const struct row *r, bool was_there)
 {
-    if (s->scan && s->scan->prefix[0] == 0)
-        s->scan->is_lost = true;
+    pauses_touch_id(s, r->hash);
+    pauses_touch_id(s, NOTED_KEYS_OF(row_is_in_realm(r) ? realm_of_key(row_key(r)) : 0));
+    HF_LIST_EACH (struct hf_notes, t, &s->paused, in_paused)
+        if (t->scan)
+            scan_touch(s, t->scan, r, was_there);
 }
 
 bool scan_has_touched(const struct scan *scan, uint64_t hash, struct hf_slice key)
@@ -276,8 +308,11 @@ void hf_store_begin_pauses(struct hf_store *s, struct hf_pauses *p, bool has_not
     HF_ASSERT(!s->pauses && !s->in_entry);
     p->is_over = false;
     p->has_notes = has_notes;
-    if (has_notes)
+    if (has_notes) {
         p->notes = hf_calloc(1, sizeof *p->notes);
+        p->notes->due_ms = INT64_MAX;
+        grow_ids(p->notes);
+    }
     s->pauses = p;
 }
 
@@ -288,7 +323,7 @@ void hf_store_end_pauses(struct hf_store *s, struct hf_pauses *p)
     if (!p->notes)
         return;
     scan_free(p->notes->scan);
-    hf_buf_free(&p->notes->keys);
+    hf_free(p->notes->ids);
     hf_free(p->notes);
     p->notes = NULL;
 }
@@ -298,7 +333,7 @@ void hf_store_pause(struct hf_store *s, struct hf_pauses *p)
     HF_ASSERT(s->pauses == p && p->has_notes);
     p->database = s->number;
     s->pauses = NULL;
-    s->scan = p->notes->scan;
+    hf_list_append(&s->paused, &p->notes->in_paused);
     p->notes->state = realms_head(&s->realms)->state;
     p->notes->realm = hf_store_enter(s, 0);
     hf_store_select(s, 0);
@@ -312,14 +347,11 @@ bool hf_store_resume(struct hf_store *s, struct hf_pauses *p)
 
     (void)hf_store_enter(s, p->notes->realm);
     hf_store_select(s, p->database);
-    if (scan &&
-        (scan->is_lost || s->selected != scan->place || grants_ends(&s->leases.t, s->realms.entered) != scan->n_ended))
-        holds = false;
-    if (scan && scan->prefix[0] != 0 && memcmp(scan->prefix, s->realms.prefix, sizeof scan->prefix) != 0)
+    if (scan && (scan->is_lost || grants_ends(&s->leases.t, s->realms.entered) != scan->n_ended))
         holds = false;
     if (p->notes->realm != 0 && realms_head(&s->realms)->state != p->notes->state)
         holds = false;
-    s->scan = NULL;
+    hf_list_remove(&s->paused, &p->notes->in_paused);
     s->pauses = p;
     return holds;
 }

@@ -69,8 +69,8 @@ static void count(struct hf_store *s, const struct row *r, uint64_t sign)
     uint64_t expiring = row_expires(r) != 0 ? sign : 0, digest[2];
 
     HF_ASSERT(r->present);
-    if (s->scan)
-        scan_touch(s, r, sign != 1);
+    if (!hf_list_is_empty(&s->paused))
+        pauses_touch(s, r, sign != 1);
     if (r->form == ROW_BARE)
         digest_stored(s, r, digest);
     else
@@ -328,7 +328,7 @@ struct row *store_fetch(struct hf_store *s, struct hf_slice key)
     struct row *r = fetch(s, hash, stored);
 
     if (store_has_notes(s))
-        pauses_note_row(s, hash, key, r);
+        pauses_note_row(s, hash, r);
     return r;
 }
 
@@ -398,7 +398,7 @@ bool hf_store_peek(struct hf_store *s, struct hf_slice key, struct hf_row *row)
 
     store_worked_on(s, key, WORK_FIND, 0);
     if (store_has_notes(s))
-        pauses_note(s, hash, key, is_found ? row->version : 0, is_found && row->lease == 0 ? row->expires_at_ms : 0);
+        pauses_note(s, hash, !is_found ? 0 : row->lease != 0 ? -(int64_t)row->lease : row->expires_at_ms);
     return is_found;
 }
 
@@ -520,7 +520,7 @@ void hf_store_clear(struct hf_store *s)
     }
     s->meter.now.bytes += METERED_CLEAR_BYTES;
     meter_forget_keys(&s->meter); /* their rows stay in memory */
-    scan_lose(s);
+    pauses_touch_id(s, NOTED_ROOT);
     for (unsigned i = 0; i < HF_DATABASES_MAX; i++)
         if (s->changes.is_on && hf_store_count_in(s, i, NULL) != 0)
             changes_note_all(s, i);

@@ -188,6 +188,7 @@ void hf_store_subscribers_put(struct hf_store *s, const struct hf_subscribers *r
     old = find(&s->settings.subscribers, hash, row);
     if ((old ? old->count : 0) == row->count)
         return;
+    pauses_touch_id(s, NOTED_SUBSCRIBERS);
     if (old)
         remove_row(s, old);
     if (row->count == 0) {
@@ -205,6 +206,7 @@ void hf_store_subscribers_drop(struct hf_store *s, uint64_t node)
         return;
     HF_ASSERT(s->in_entry);
     HF_ASSERT(!s->cache.undo.is_open);
+    pauses_touch_id(s, NOTED_SUBSCRIBERS);
     for (struct subscriber_row *r = hf_table_first(&s->settings.subscribers.table), *next; r; r = next) {
         next = hf_table_next(&s->settings.subscribers.table, &r->link);
         if (r->node == node)
@@ -213,14 +215,14 @@ void hf_store_subscribers_drop(struct hf_store *s, uint64_t node)
     steps_put(&s->table_steps, STMT_SUBSCRIBERS_DROP, "i", (int64_t)node);
 }
 
-/* Returns NULL if there is nothing to read. Rows have no versions, so a pausing read depends on the whole state. */
+/* Returns NULL if there is nothing to read. */
 static const struct subscribers *begin_read(struct hf_store *s)
 {
     store_worked(s, WORK_FIND);
     if (s->err != 0 || !store_may_read(s))
         return NULL;
     if (store_has_notes(s))
-        pauses_note_all(s);
+        pauses_note_id(s, NOTED_SUBSCRIBERS);
     return s->settings.subscribers.table.n != 0 ? &s->settings.subscribers : NULL;
 }
 

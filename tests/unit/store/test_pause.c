@@ -90,7 +90,22 @@ END_TEST
 
 /* ---- other reads ----------------------------------------------------------------------------------- */
 
-enum change { NOTHING, OTHER_KEY, SAME_KEY, SAME_ITEM, GONE, CAME, EXPIRED, ITEM_EXPIRED, FLUSHED, SWAPPED, CHANGES };
+enum change {
+    NOTHING,
+    OTHER_KEY,
+    OTHER_LEASE,
+    OTHER_DATABASE,
+    SAME_KEY,
+    SAME_ITEM,
+    GONE,
+    CAME,
+    EXPIRED,
+    ITEM_EXPIRED,
+    LEASE_ENDED,
+    FLUSHED,
+    SWAPPED,
+    CHANGES
+};
 
 struct reading {
     struct hf_pauses pauses;
@@ -112,6 +127,13 @@ static void make_change(struct hf_store *s, enum change change)
     case OTHER_KEY:
         put(s, "other", "new", 0);
         put_item(s, "other hash", "f", 0);
+        break;
+    case OTHER_LEASE:
+    case LEASE_ENDED:
+        ck_assert(hf_store_lease_end(s, change == LEASE_ENDED ? 1 : 2));
+        break;
+    case OTHER_DATABASE:
+        hf_store_swap_databases(s, 2, 3);
         break;
     case SAME_KEY:
         put(s, "string", "new", 0);
@@ -152,11 +174,20 @@ static bool change_one(struct hf_pauses *p)
     return hf_store_resume(r->s, p);
 }
 
+static void look_up_absent_keys(struct hf_store *s, uint32_t n)
+{
+    struct hf_row row;
+
+    for (uint32_t i = 0; i < n; i++)
+        (void)hf_store_peek(s, hf_slice(&i, sizeof i), &row);
+}
+
+/* It has read few or many other keys before. */
 START_TEST(test_a_read_ends_when_what_it_has_read_changes)
 {
     for (enum change change = NOTHING; change < CHANGES; change++) {
         struct reading r = {.pauses = {.may_go_on = change_one}, .s = open_store(), .change = CHANGES};
-        bool holds = change == NOTHING || change == OTHER_KEY;
+        bool holds = change < SAME_KEY;
         struct hf_item item;
         struct hf_row row;
 
@@ -165,8 +196,14 @@ START_TEST(test_a_read_ends_when_what_it_has_read_changes)
         put(r.s, "other", "v", 0);
         put_item(r.s, "hash", "f", 0);
         put_item(r.s, "hash", "g", change == ITEM_EXPIRED ? 500 : 0);
+        for (uint64_t id = 1; id <= 2; id++)
+            ck_assert(hf_store_lease_put(r.s, &(struct hf_lease){.id = id, .ttl_ms = 9000, .expires_at_ms = 9000}));
+        put(r.s, "leased", "v", 0);
+        hf_store_attach(r.s, hf_slice_str("leased"), 1, 1);
         end(r.s);
         hf_store_begin_pauses(r.s, &r.pauses, true);
+        look_up_absent_keys(r.s, 1000 * (uint32_t)_i);
+        ck_assert(hf_store_peek(r.s, hf_slice_str("leased"), &row));
         ck_assert(hf_store_get(r.s, hf_slice_str("string"), &row));
         ck_assert(hf_store_item_get(r.s, hf_slice_str("hash"), hf_slice_str("f"), &item));
         ck_assert(!hf_store_peek(r.s, hf_slice_str("absent"), &row));
@@ -183,23 +220,20 @@ START_TEST(test_a_read_ends_when_what_it_has_read_changes)
 }
 END_TEST
 
-/* Beyond the keys that can be noted any entry counts. */
-START_TEST(test_a_read_of_many_keys_relies_on_all)
+/* Beyond the keys that can be noted, any key counts. */
+START_TEST(test_a_read_of_very_many_keys_relies_on_all)
 {
     struct reading r = {.pauses = {.may_go_on = change_one}, .s = open_store(), .change = CHANGES};
-    struct hf_row row;
-    char name[16];
 
     begin(r.s, 1);
-    put(r.s, "other", "v", 0);
+    hf_store_clear(r.s); /* until a commit, a lookup needs no statement */
     end(r.s);
     hf_store_begin_pauses(r.s, &r.pauses, true);
-    for (unsigned i = 0; i < 300; i++) {
-        snprintf(name, sizeof name, "%u", i);
-        ck_assert(!hf_store_peek(r.s, hf_slice_str(name), &row));
-    }
+    look_up_absent_keys(r.s, 1u << 20);
     r.change = NOTHING;
-    ck_assert(!hf_store_get(r.s, hf_slice_str("other"), &row));
+    ck_assert(hf_store_may_go_on(r.s));
+    r.change = OTHER_KEY;
+    ck_assert(!hf_store_may_go_on(r.s));
     hf_store_end_pauses(r.s, &r.pauses);
     hf_store_close(r.s);
 }
@@ -214,8 +248,8 @@ Suite *suite_pause(void)
     tcase_add_checked_fixture(tc, make_dir, remove_dir);
     tcase_set_timeout(tc, 120);
     tcase_add_test(seeded, test_a_scan_finds_the_keys_of_its_begin);
-    tcase_add_test(tc, test_a_read_ends_when_what_it_has_read_changes);
-    tcase_add_test(tc, test_a_read_of_many_keys_relies_on_all);
+    tcase_add_loop_test(tc, test_a_read_ends_when_what_it_has_read_changes, 0, 2);
+    tcase_add_test(tc, test_a_read_of_very_many_keys_relies_on_all);
     suite_add_tcase(suite, tc);
     return suite;
 }

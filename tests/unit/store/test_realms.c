@@ -695,6 +695,25 @@ START_TEST(a_paused_scan_depends_only_on_its_realm)
 }
 END_TEST
 
+START_TEST(r843_a_paused_read_of_many_keys_depends_only_on_its_realm)
+{
+    struct hf_pauses pauses = {.may_go_on = interfere};
+    char name[16];
+
+    fill(ONE, 600, "v", 0);
+    enter(ONE);
+    at_pause = NOTHING;
+    hf_store_begin_pauses(s, &pauses, true);
+    for (unsigned i = 599; i != 0; i--) {
+        snprintf(name, sizeof name, "%u", i);
+        ck_assert(has(s, name));
+    }
+    at_pause = (unsigned)_i;
+    ck_assert_int_eq(hf_store_may_go_on(s), _i == FLUSH_OTHERS);
+    hf_store_end_pauses(s, &pauses);
+}
+END_TEST
+
 static uint64_t n_scanned;
 
 static bool see_number_once(void *data, struct hf_slice key, const struct hf_row *row)
@@ -961,6 +980,7 @@ Suite *suite_realms(void)
     tcase_add_test(tc, a_scan_judges_keys_by_their_expiry_in_runs);
     tcase_add_loop_test(tc, keys_with_one_tag_stay_distinct, 0, 2);
     tcase_add_loop_test(tc, a_paused_scan_depends_only_on_its_realm, 0, NOTHING);
+    tcase_add_loop_test(tc, r843_a_paused_read_of_many_keys_depends_only_on_its_realm, 0, NOTHING);
     tcase_add_test(tc, a_paused_scan_returns_each_deleted_key_once);
     tcase_add_test(tc, scripts_are_private_and_survive_a_flush);
     tcase_add_test(tc, samples_stay_in_their_realm);
