@@ -173,7 +173,7 @@ PUBLIC = {
 
     "command": "args budget carrier client common_head doc events feed follow hidden limit local_ops metrics monitor "
                "confine debts nest operation ops pause placed point redis resource rows shortage slot status "
-               "realm realm_limit stored_map tenant_events tenant_ops subscription usage",
+               "realm realm_limit stored_map tenant_events tenant_ops subscription usage variable",
     "archive": "point",
     "rdb": "file_write",
     "acl": "binding caller kafka passwords reach rights sender tenant_record tenants",
@@ -272,6 +272,7 @@ ALLOWED_CALLS = {
     ("src/storage/engine/budget.c", "nanosleep"): "an SQL thread waits for memory that another one holds",
     ("src/storage/disk/file.c", "clock_gettime"): "measures commits for the statistics; no result depends on it",
     ("src/storage/disk/pace.c", "nanosleep"): "the writer's thread leaves the disk to others for a moment",
+    ("src/machine/apply/long_read.c", "nanosleep"): "a reader leaves the store to others after work without a pause",
     ("src/storage/disk/vfs_system.c", "fsync"): "of a directory, when SQLite had no descriptor for it",
     ("src/common/object/http.c", "clock_gettime"): "signatures and deadlines of requests that block a worker thread",
     ("src/common/base/open.c", "nanosleep"): "waits for a descriptor, on threads that may wait only",

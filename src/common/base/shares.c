@@ -139,11 +139,16 @@ struct hf_fair_node *hf_fair_first(const struct hf_fair_queue *q)
     return first_of(HF_LIST_FIRST(struct hf_fair_user, &q->turns, in_turns));
 }
 
+struct hf_fair_node *hf_fair_next_user(const struct hf_fair_node *node)
+{
+    return first_of(HF_LIST_NEXT(struct hf_fair_user, node->user, in_turns));
+}
+
 struct hf_fair_node *hf_fair_next(const struct hf_fair_node *node)
 {
     struct hf_fair_node *next = HF_LIST_NEXT(struct hf_fair_node, node, in_user);
 
-    return next != NULL ? next : first_of(HF_LIST_NEXT(struct hf_fair_user, node->user, in_turns));
+    return next != NULL ? next : hf_fair_next_user(node);
 }
 
 void hf_fair_end_turn(struct hf_fair_queue *q, uint64_t user)

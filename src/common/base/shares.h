@@ -42,6 +42,7 @@ void hf_fair_remove(struct hf_fair_queue *q, struct hf_fair_node *node);
 /* Iteration; NULL at the end. */
 struct hf_fair_node *hf_fair_first(const struct hf_fair_queue *q);
 struct hf_fair_node *hf_fair_next(const struct hf_fair_node *node);
+struct hf_fair_node *hf_fair_next_user(const struct hf_fair_node *node); /* the first item of the next user */
 /* Moves the user's items, if there are any, to the end. */
 void hf_fair_end_turn(struct hf_fair_queue *q, uint64_t user);
 /* Moves the first of the users that hold the least to the front. */

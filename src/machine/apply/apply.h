@@ -85,13 +85,15 @@ struct hf_state_read {
     bool needs_write;                    /* out: as in hf_read_ctx; there is no reply */
     const void *lane;                    /* reads with the same lane complete in order, and none sees an older state
                                           * than its predecessor; NULL = no ordering */
+    uint64_t account;                    /* whose turn it takes (acl/tenants.h); 0 = the node's */
+    uint64_t sender_realm;               /* whose limit of steps it has, if it has a lane */
     /* Unless NULL: called before cb, whenever the read has returned from the state thread, where it took tried_ns. */
     void (*on_tried)(struct hf_state_read *req, bool is_long);
     uint64_t tried_ns; /* in cb, it includes the time as a long read */
     /* private */
     enum { HF_READ_NEW = 0, HF_READ_LONG, HF_READ_DONE, HF_READ_FAILED } phase;
-    bool is_queued;
-    struct hf_state_read *next, *behind;
+    struct long_read *as_long;
+    struct hf_state_read *next; /* behind the same long read */
 };
 
 struct hf_state_config {
@@ -205,6 +207,9 @@ void hf_state_set_commit_log_bytes(struct hf_state *st, uint64_t bytes); /* at m
  * default is 4 GiB. */
 void hf_state_set_reply_bytes(struct hf_state *st, uint64_t reply_bytes_max);
 uint64_t hf_state_reply_bytes(const struct hf_state *st);
+
+/* Tells whether several accounts use this node, in which case their slow reads give way to each other. */
+void hf_state_set_shared(struct hf_state *st, bool is_shared);
 
 /* Sets hf_feed_wants for the entries and reads submitted from now on. */
 void hf_state_want_feed(struct hf_state *st, unsigned wants);

@@ -6,21 +6,17 @@
  * restarts. After RESTARTS_MAX restarts it runs without pauses and blocks other work, because it would never finish on
  * keys that are written continuously.
  *
- * A client's read with a large reply also becomes a long read while too many such replies are on their way to the loop
- * thread, which alone can count them in maxmemory-clients.
- *
- * Only one long read runs at a time, which bounds the memory for unfinished replies. The replies of a lane stay in
- * order: a read that follows a long read in its lane is repeated after it, because it may have seen an older state. For
- * the same reason, a finished long read passes through the queue of the state thread once more, so that everything
- * queued before it returns first.
- *
- *     state thread --(too long)--> list --> reader thread --(done)--> queue of the state thread --> reply */
+ * A client's read also becomes a long read while too many large replies are on their way to the loop thread, which
+ * alone can count them in maxmemory-clients, and while the slow reads of its account fill the queue of the state
+ * thread. long_queue.c decides which long reads run. */
 #include "apply/internal.h"
 
 #include "base/assert.h"
+#include "base/util.h"
 #include "command/realm.h"
 
 #include <string.h>
+#include <time.h>
 
 #define TRIAL_NS     1000000u
 #define SLICE_NS     500000u
@@ -28,8 +24,23 @@
 #define ASKED_EACH   8u /* the clock costs more than a lookup in the cache */
 #define STEP_NS      20u
 
-#define LARGE_REPLY_BYTES     (16u << 10)
 #define UNDELIVERED_BYTES_MAX (64u << 20)
+
+#define MS_NS UINT64_C(1000000)
+/* After a wait for slow writes, a slice is this part of the wait. Otherwise a read would get one slice for each. */
+#define WAIT_PARTS   8u
+#define SLICE_NS_MAX (50 * MS_NS)
+/* A read that keeps others waiting for so much longer than its slice then leaves the store to them for as long. */
+#define OVERRUN_NS (10 * MS_NS)
+/* A read that has run for this time gives its reader to another account that needs one. */
+#define VERY_LONG_NS (50 * MS_NS)
+
+/* The dispatcher limits each account's work in the queue of the state thread, but by estimates. If they are wrong, the
+ * account's reads are not tried once they have waited, and its slow ones have run, for this time (R841). */
+#define SHARED_PATIENCE_NS (20 * MS_NS)
+#define ALONE_PATIENCE_NS  (200 * MS_NS)
+#define SHORT_QUEUE_NS     (5 * MS_NS)
+#define SLOW_NS            LARGE_REPLY_BYTES /* a byte of a reply takes about a nanosecond */
 
 /* One run of a read. */
 struct run {
@@ -37,10 +48,16 @@ struct run {
     struct hf_reader_turn turn;
     struct hf_state *st;
     struct hf_state_read *req;
-    uint64_t ends_ns; /* of the trial, or the slice */
+    struct long_reader *reader; /* NULL in the trial */
+    uint64_t ends_ns;           /* of the trial */
     unsigned n_asked;
-    bool is_long, has_left; /* the store */
+    bool has_left; /* the store */
 };
+
+static uint64_t now_ns(const struct hf_state *st)
+{
+    return st->env->boot_ns(st->env);
+}
 
 /* In its turn. The read may leave in the midst of a command for another database or realm. */
 static void leave_store(struct run *r)
@@ -52,8 +69,8 @@ static void leave_store(struct run *r)
     hf_store_end_pauses(r->st->store, &r->pauses);
     (void)hf_store_enter(r->st->store, 0);
     hf_store_select(r->st->store, 0);
-    if (r->is_long)
-        r->st->longs.is_inside = false;
+    if (r->reader)
+        r->st->longs.n_inside--;
 }
 
 static bool enter_realm(struct hf_store *s, struct hf_state_read *req)
@@ -127,8 +144,8 @@ static bool trial_may_go_on(struct hf_pauses *p)
     if (r->st->reads_take_long)
         return end_trial(r);
     if (++r->n_asked == 2) /* a read of one row needs no clock */
-        r->ends_ns = r->st->env->boot_ns(r->st->env) + TRIAL_NS;
-    return r->n_asked % ASKED_EACH != 0 || r->st->env->boot_ns(r->st->env) < r->ends_ns || end_trial(r);
+        r->ends_ns = now_ns(r->st) + TRIAL_NS;
+    return r->n_asked % ASKED_EACH != 0 || now_ns(r->st) < r->ends_ns || end_trial(r);
 }
 
 static bool trial_has_all(struct hf_reader_turn *t, uint64_t n_steps)
@@ -151,15 +168,39 @@ static bool admit_reply(struct long_reads *t, struct hf_state_read *req)
     return true;
 }
 
-void long_reads_try(struct hf_state *st, struct hf_state_read *req, uint64_t now_ms)
+static bool is_in_the_way(struct hf_state *st, const struct hf_state_read *req, uint64_t queued_ns)
+{
+    uint64_t waited_ns = now_ns(st) - queued_ns,
+             patience_ns = st->longs.is_shared ? SHARED_PATIENCE_NS : ALONE_PATIENCE_NS;
+
+    if (waited_ns < SHORT_QUEUE_NS)
+        hf_tally_clear(&st->longs.slow_ns);
+    return req->lane != NULL && req->status == NULL && waited_ns > patience_ns &&
+           hf_tally_of(&st->longs.slow_ns, req->account) > patience_ns;
+}
+
+void long_reads_try(struct hf_state *st, struct hf_state_read *req, uint64_t queued_ns, uint64_t now_ms)
 {
     struct run r = {.pauses = {.may_go_on = trial_may_go_on}, .turn = {.has_all = trial_has_all}, .st = st, .req = req};
+    uint64_t started_ns, took_ns;
+    bool is_done;
 
     if (req->phase != HF_READ_NEW) /* it has only come to be answered */
         return;
-    if (!run_read(&r, false, now_ms) || !admit_reply(&st->longs, req))
+    if (st->longs.slow_ns.total != 0 && is_in_the_way(st, req, queued_ns)) {
+        req->phase = HF_READ_LONG;
+        return;
+    }
+    started_ns = req->on_tried ? now_ns(st) : 0;
+    is_done = run_read(&r, false, now_ms);
+    took_ns = is_done ? req->reply.buf.len : TRIAL_NS;
+    if (!is_done || !admit_reply(&st->longs, req))
         req->phase = HF_READ_LONG;
     leave_store(&r);
+    if (req->on_tried)
+        took_ns = req->tried_ns = now_ns(st) - started_ns;
+    if (took_ns >= SLOW_NS && now_ns(st) - queued_ns >= SHORT_QUEUE_NS)
+        hf_tally_add(&st->longs.slow_ns, req->account, (int64_t)took_ns);
 }
 
 void long_reads_take_turn(struct hf_state *st)
@@ -181,10 +222,8 @@ void long_reads_give_turn(struct hf_state *st)
     struct long_reads *t = &st->longs;
 
     if (hf_turns_is_wanted(&t->turns) && atomic_load(&t->n_jobs) != 0) {
-        uint64_t now_ns = st->env->boot_ns(st->env);
-
-        t->turn_ns = t->turn_ns != 0 ? t->turn_ns : now_ns;
-        if (now_ns - t->turn_ns < SLICE_NS)
+        t->turn_ns = t->turn_ns != 0 ? t->turn_ns : now_ns(st);
+        if (now_ns(st) - t->turn_ns < SLICE_NS)
             return;
     }
     t->has_turn = false;
@@ -194,31 +233,65 @@ void long_reads_give_turn(struct hf_state *st)
 void long_reads_leave(struct hf_state *st)
 {
     st->longs.must_leave = true;
-    while (st->longs.is_inside)
+    while (st->longs.n_inside != 0)
         hf_turns_give_to_another(&st->longs.turns);
     st->longs.must_leave = false;
 }
 
-/* ---- on the thread of long reads ------------------------------------------------------------------- */
+/* ---- on a thread for long reads -------------------------------------------------------------------- */
+
+static bool must_end(struct hf_state *st)
+{
+    return st->longs.must_leave || st->longs.is_closing;
+}
 
 static bool is_unwanted(struct hf_state *st)
 {
-    return st->longs.must_leave || st->is_stopped || atomic_load(&st->longs.is_closing);
+    return st->is_stopped || must_end(st);
+}
+
+static bool must_give_way(const struct long_reader *rd)
+{
+    return rd->is_wanted && now_ns(rd->st) - rd->began_ns >= VERY_LONG_NS;
+}
+
+static void take_store(struct long_reader *rd)
+{
+    struct long_reads *t = &rd->st->longs;
+    uint64_t asked_ns = now_ns(rd->st);
+
+    hf_turns_take(&t->turns);
+    rd->taken_ns = now_ns(rd->st);
+    rd->began_ns += rd->taken_ns - asked_ns;
+    rd->slice_ns = (t->n_inside > 1 ? SLICE_NS / t->n_inside : SLICE_NS) +
+                   hf_min_u64((rd->taken_ns - asked_ns) / WAIT_PARTS, SLICE_NS_MAX);
+}
+
+/* Work that cannot pause is paid for afterwards, so that repeating it gains nothing (R842). */
+static void give_store(struct long_reader *rd)
+{
+    struct hf_state *st = rd->st;
+    uint64_t given_ns = now_ns(st), held_ns = given_ns - rd->taken_ns;
+    bool must_rest = held_ns > rd->slice_ns + OVERRUN_NS && st->longs.is_shared && hf_turns_is_wanted(&st->longs.turns);
+
+    hf_turns_give(&st->longs.turns);
+    while (must_rest && now_ns(st) - given_ns < held_ns && !must_end(st) && !must_give_way(rd))
+        nanosleep(&(struct timespec){.tv_nsec = MS_NS}, NULL);
+    rd->began_ns += now_ns(st) - given_ns;
 }
 
 static bool slice_may_go_on(struct hf_pauses *p)
 {
     struct run *r = HF_CONTAINER_OF(p, struct run, pauses);
+    struct long_reader *rd = r->reader;
     struct hf_state *st = r->st;
-    struct hf_env *env = st->env;
 
-    if (!hf_turns_is_wanted(&st->longs.turns) || env->boot_ns(env) < r->ends_ns)
+    if (!(hf_turns_is_wanted(&st->longs.turns) || rd->is_wanted) || now_ns(st) - rd->taken_ns < rd->slice_ns)
         return true;
     hf_store_pause(st->store, p);
-    hf_turns_give(&st->longs.turns);
-    hf_turns_take(&st->longs.turns);
-    r->ends_ns = env->boot_ns(env) + SLICE_NS;
-    r->turn.is_over = !hf_store_resume(st->store, p) || is_unwanted(st);
+    give_store(rd);
+    take_store(rd);
+    r->turn.is_over = !hf_store_resume(st->store, p) || is_unwanted(st) || must_give_way(rd);
     return !r->turn.is_over;
 }
 
@@ -226,7 +299,7 @@ static bool whole_may_go_on(struct hf_pauses *p)
 {
     struct run *r = HF_CONTAINER_OF(p, struct run, pauses);
 
-    r->turn.is_over = atomic_load(&r->st->longs.is_closing);
+    r->turn.is_over = r->st->longs.is_closing;
     return !r->turn.is_over;
 }
 
@@ -236,205 +309,52 @@ static bool long_has_all(struct hf_reader_turn *t, uint64_t n_steps)
 
     (void)n_steps;
     leave_store(r);
-    hf_turns_give(&r->st->longs.turns);
+    give_store(r->reader);
     return true;
 }
 
 /* In its turn, before and after. */
-static bool attempt(struct hf_state *st, struct hf_state_read *req, bool has_pauses)
+static bool attempt(struct long_reader *rd, bool has_pauses)
 {
-    uint64_t now_ns = st->env->boot_ns(st->env);
+    struct hf_state *st = rd->st;
     struct run r = {.pauses = {.may_go_on = has_pauses ? slice_may_go_on : whole_may_go_on},
                     .turn = {.has_all = long_has_all},
                     .st = st,
-                    .req = req,
-                    .ends_ns = now_ns + SLICE_NS,
-                    .is_long = true};
+                    .req = rd->req,
+                    .reader = rd};
     bool is_done;
 
-    st->longs.is_inside = true;
+    st->longs.n_inside++;
     hf_monitor_attach(&st->monitor);
-    is_done = run_read(&r, has_pauses, now_ns / 1000000);
-    req->tried_ns += st->env->boot_ns(st->env) - now_ns;
+    is_done = run_read(&r, has_pauses, now_ns(st) / MS_NS);
     hf_monitor_attach(NULL);
     if (r.has_left)
-        hf_turns_take(&st->longs.turns);
+        take_store(rd);
     leave_store(&r);
     return is_done;
 }
 
-static void run_long(struct hf_job *job)
+void long_reads_run(struct hf_job *job)
 {
-    struct hf_state *st = job->data;
-    struct hf_state_read *req = st->longs.running;
+    struct long_reader *rd = job->data;
+    struct hf_state *st = rd->st;
     bool is_done = false;
 
-    hf_turns_take(&st->longs.turns);
-    for (unsigned n = 0; !is_done && !is_unwanted(st); n++) {
-        is_done = attempt(st, req, n < RESTARTS_MAX);
-        if (is_done)
+    rd->began_ns = now_ns(st);
+    take_store(rd);
+    for (unsigned n = 0; !is_unwanted(st); n++) {
+        is_done = attempt(rd, n < RESTARTS_MAX);
+        if (is_done || must_give_way(rd))
             break;
         hf_counter_add(st->stats.restarts, 1);
-        hf_turns_give(&st->longs.turns);
-        hf_turns_take(&st->longs.turns);
+        give_store(rd);
+        take_store(rd);
     }
     /* What a broken store has told must not become a reply: the state's thread will find the error. */
-    is_done = is_done && st->store && hf_store_error(st->store, NULL) == 0;
-    hf_turns_give(&st->longs.turns);
-    req->phase = is_done ? HF_READ_DONE : HF_READ_FAILED;
-}
-
-/* ---- on the loop ----------------------------------------------------------------------------------- */
-
-static void run_next(struct hf_state *st)
-{
-    struct long_reads *t = &st->longs;
-
-    for (t->running = t->first; t->running && t->running->phase != HF_READ_LONG;)
-        t->running = t->running->next;
-    if (t->running)
-        st->env->executor_submit(st->env, t->executor, &t->job);
-}
-
-static void done_long(struct hf_job *job)
-{
-    struct hf_state *st = job->data;
-    struct hf_state_read *req = st->longs.running;
-
-    st->longs.running = NULL;
-    if (atomic_load(&st->longs.is_closing))
-        return;
-    state_queue_read(st, req);
-    run_next(st);
-}
-
-static void answer(struct hf_state_read *req, bool is_done)
-{
-    req->is_failed = !is_done;
-    if (!is_done)
-        hf_reply_free(&req->reply);
-    req->cb(req);
-}
-
-static void leave_list(struct long_reads *t, struct hf_state_read *req)
-{
-    struct hf_state_read **at = &t->first, *before = NULL;
-
-    while (*at != req) {
-        before = *at;
-        at = &before->next;
-    }
-    *at = req->next;
-    if (t->last == req)
-        t->last = before;
-}
-
-/* It is answered, and those behind it are asked again: before it, since its answer may bring the next of the lane. */
-static void finish(struct hf_state *st, struct hf_state_read *req, bool is_done)
-{
-    bool may_ask = is_done && !atomic_load(&st->longs.is_closing);
-    struct hf_state_read *behind = req->behind, *next;
-
-    leave_list(&st->longs, req);
-    for (struct hf_state_read *at = behind; at && may_ask; at = next) {
-        next = at->next;
-        state_queue_read(st, at);
-    }
-    answer(req, is_done);
-    for (; behind && !may_ask; behind = next) {
-        next = behind->next;
-        answer(behind, false);
-    }
-}
-
-/* The last of its lane that is not answered. */
-static struct hf_state_read *find_before(const struct hf_state *st, const struct hf_state_read *req)
-{
-    struct hf_state_read *before = NULL;
-
-    for (struct hf_state_read *at = st->longs.first; at && req->lane; at = at->next)
-        if (at->lane == req->lane)
-            before = at;
-    return before;
-}
-
-static void put_behind(struct hf_state_read *before, struct hf_state_read *req)
-{
-    struct hf_state_read **at = &before->behind;
-
-    while (*at)
-        at = &(*at)->next;
-    hf_reply_free(&req->reply);
-    req->next = NULL;
-    req->phase = HF_READ_NEW;
-    *at = req;
-}
-
-static void add_long(struct hf_state *st, struct hf_state_read *req)
-{
-    struct long_reads *t = &st->longs;
-
-    req->next = req->behind = NULL;
-    if (t->last)
-        t->last->next = req;
-    else
-        t->first = req;
-    t->last = req;
-    hf_counter_add(st->stats.long_reads, 1);
-    if (!t->running)
-        run_next(st);
-}
-
-void long_reads_deliver(struct hf_state *st, struct hf_state_read *req, bool is_done)
-{
-    bool is_long = req->phase == HF_READ_LONG;
-    struct hf_state_read *before;
-
-    req->is_queued = false;
-    if (req->on_tried)
-        req->on_tried(req, is_long);
-    if (req->phase == HF_READ_DONE || req->phase == HF_READ_FAILED) {
-        finish(st, req, is_done && req->phase == HF_READ_DONE);
-        return;
-    }
-    if (req->reply.buf.len >= LARGE_REPLY_BYTES)
-        atomic_fetch_sub(&st->longs.undelivered_bytes, req->reply.buf.len);
-    before = st->longs.first ? find_before(st, req) : NULL;
-    if (!is_done || ((is_long || before) && atomic_load(&st->longs.is_closing)))
-        answer(req, false);
-    else if (before)
-        put_behind(before, req);
-    else if (is_long)
-        add_long(st, req);
-    else
-        answer(req, true);
-}
-
-int long_reads_open(struct hf_state *st)
-{
-    struct long_reads *t = &st->longs;
-
-    hf_turns_init(&t->turns);
-    atomic_init(&t->is_closing, false);
-    t->job = (struct hf_job){.data = st, .run = run_long, .done = done_long};
-    return st->env->executor_open(st->env, "hf-reader", &t->executor);
-}
-
-void long_reads_close(struct hf_state *st)
-{
-    struct hf_state_read *next;
-
-    atomic_store(&st->longs.is_closing, true);
-    st->env->executor_close(st->env, st->longs.executor);
-    for (struct hf_state_read *req = st->longs.first; req; req = next) {
-        next = req->next;
-        if (!req->is_queued)
-            finish(st, req, false);
-    }
-}
-
-void long_reads_free(struct hf_state *st)
-{
-    HF_ASSERT(!st->longs.first);
-    hf_turns_free(&st->longs.turns);
+    if (is_done && st->store && hf_store_error(st->store, NULL) == 0)
+        rd->req->phase = HF_READ_DONE;
+    else if (is_done || is_unwanted(st))
+        rd->req->phase = HF_READ_FAILED;
+    give_store(rd);
+    rd->req->tried_ns += now_ns(st) - rd->began_ns;
 }

@@ -139,13 +139,10 @@ int64_t state_guess_clock_ms(struct hf_state *st, uint64_t now_ms)
 
 static int run_read(struct state_job *j, struct hf_state_read *req, uint64_t now_ms)
 {
-    uint64_t started_ns = req->on_tried ? j->st->env->boot_ns(j->st->env) : 0;
     const char *text;
     int err;
 
-    long_reads_try(j->st, req, now_ms);
-    if (req->on_tried)
-        req->tried_ns = j->st->env->boot_ns(j->st->env) - started_ns;
+    long_reads_try(j->st, req, j->submitted_ns, now_ms);
     /* A store that failed under a read has answered "absent": that must not become a reply (R15). */
     err = j->st->is_blank ? 0 : hf_store_error(j->st->store, &text);
     if (err != 0)
@@ -767,7 +764,6 @@ void hf_state_apply(struct hf_state *st, struct hf_state_entry *req)
 
 void state_queue_read(struct hf_state *st, struct hf_state_read *req)
 {
-    req->is_queued = true;
     state_job_push(open_job(st), (uintptr_t)req | ITEM_IS_READ);
 }
 

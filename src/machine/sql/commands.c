@@ -13,6 +13,7 @@
 #include "command/nest.h"
 #include "command/ops.h"
 #include "command/realm_limit.h"
+#include "command/variable.h"
 #include "pipeline/schema_events.h"
 #include "store/meter.h"
 #include "store/settings.h"
@@ -132,9 +133,15 @@ uint32_t hf_sql_hash_scripts(uint32_t hash, struct hf_slice commands)
     struct hf_reader in = hf_reader(commands);
     struct hf_args words = {0};
 
-    while (hf_sql_next_command(&in, &words))
-        if (find_script(&words) != NULL)
-            hash = hf_crc32c(hash, words.at[1].ptr, words.at[1].len) | 1;
+    while (hf_sql_next_command(&in, &words)) {
+        const struct hf_command *row = words.n >= 2 ? hf_command_find(words.at[0]) : NULL;
+
+        if (row != NULL && hf_command_is_variable(row)) {
+            struct hf_slice name = words.at[row->doc.group == HF_GROUP_SCRIPTING];
+
+            hash = hf_crc32c(hash, name.ptr, name.len) | 1;
+        }
+    }
     hf_free(words.at);
     return hash;
 }

@@ -137,7 +137,8 @@ bool hf_sql_put_command(uint32_t level, const struct hf_slice *words, size_t n, 
 bool hf_sql_next_command(struct hf_reader *in, struct hf_args *words);
 /* Reports whether one of these commands may grow the state, and must be refused when a disk is full. */
 bool hf_sql_commands_may_grow(struct hf_slice commands);
-/* Adds the scripts among these commands to a hash, by which the leader estimates their time. It stays 0 without any. */
+/* Adds the scripts among these commands, and others whose time depends on the data, to a hash by which the leader
+ * estimates their time. It stays 0 without any. */
 uint32_t hf_sql_hash_scripts(uint32_t hash, struct hf_slice commands);
 
 #endif

@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/nest.h"
-#include "command/ops.h"
+#include "command/variable.h"
 #include "dispatch/internal.h"
 
 #define SET_BITS 11u
@@ -11,6 +11,10 @@
 /* A mean covers about this time or this number of runs. A single longer run replaces it. */
 #define MEAN_NS   (20 * MS_NS)
 #define MEAN_RUNS 1024u
+/* A transaction with more commands is variable, even if each of them is fast. */
+#define FEW_COMMANDS 16u
+/* After this time without such a command, few may be in flight again. */
+#define IDLE_NS (10000 * MS_NS)
 
 static uint64_t mix(uint64_t key, uint64_t n)
 {
@@ -35,22 +39,21 @@ enum flow_kind hf_costs_kind(const struct hf_command *row)
     return row->doc.group == HF_GROUP_TOPIC && row->flags & HF_CMD_DENYOOM ? FLOW_RECORDS : FLOW_KEYS;
 }
 
-/* Whether a small request can take long, depending on the data. */
-static bool is_variable(const struct hf_command *row)
-{
-    return row->doc.group != HF_GROUP_STRING && !(row->categories & HF_CATEGORY_FAST) &&
-           row->doc.group != HF_GROUP_TOPIC && row->doc.group != HF_GROUP_SQL && row->op != HF_OP_DEL &&
-           row->waits == NULL;
-}
+struct contents {
+    struct hf_dispatch_req *req;
+    uint32_t n_commands;
+};
 
 static bool add_command(void *data, const struct hf_command *row, const struct hf_args *args)
 {
-    struct hf_dispatch_req *req = data;
+    struct contents *contents = data;
+    struct hf_dispatch_req *req = contents->req;
     uint64_t script = 0;
 
     if (row->flags & HF_CMD_SQL)
         req->turn.has_sql = true;
-    if (!is_variable(row))
+    req->turn.is_variable |= ++contents->n_commands > FEW_COMMANDS;
+    if (!hf_command_is_variable(row))
         return false;
     if (row->doc.group == HF_GROUP_SCRIPTING && args->n > 1)
         script = hf_crc32c(0, args->at[1].ptr, args->at[1].len);
@@ -75,9 +78,9 @@ void hf_costs_classify(struct hf_dispatch_req *req, const struct sharer *s)
     req->turn.key = hf_costs_sized(s->link.hash + ((uint64_t)row->id << 24 | (uint64_t)row->op << 8), bytes);
     req->turn.is_variable = req->turn.has_sql = false;
     if (row->flags & HF_CMD_WRAPS)
-        (void)hf_nested_find(row, &req->args, add_command, req);
+        (void)hf_nested_find(row, &req->args, add_command, &(struct contents){.req = req});
     else if (row->doc.group != HF_GROUP_STRING)
-        (void)add_command(req, row, &req->args);
+        (void)add_command(&(struct contents){.req = req}, row, &req->args);
 }
 
 struct hf_cost *hf_costs_find(struct turns *t, uint64_t key)
@@ -89,6 +92,8 @@ struct hf_cost *hf_costs_find(struct turns *t, uint64_t key)
     oldest = set = t->costs + (key >> (64 - SET_BITS)) * WAYS;
     for (struct hf_cost *c = set; c < set + WAYS; c++) {
         if (c->key == key) {
+            if (t->now_ns - c->used_ns > IDLE_NS)
+                c->n_trusted = 0;
             c->used_ns = t->now_ns;
             return c;
         }

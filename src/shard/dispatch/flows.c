@@ -10,11 +10,19 @@
 
 void hf_flows_release(struct sharer *s)
 {
+    struct turns *t = &s->d->turns;
+    uint64_t charged_ns = 0;
+
     if (--s->n_holders != 0)
         return;
-    for (unsigned i = 0; i < FLOW_KINDS; i++)
-        hf_turns_forget(&s->d->turns, &s->flows[i]);
-    hf_table_remove(&s->d->turns.sharers, &s->link);
+    for (unsigned i = 0; i < FLOW_KINDS; i++) {
+        hf_turns_forget(t, &s->flows[i]);
+        if (s->flows[i].charged_ns > charged_ns)
+            charged_ns = s->flows[i].charged_ns;
+    }
+    if (charged_ns > t->served_ns + t->window.goal_ns) /* a new connection does not cancel the debt */
+        hf_costs_of_new(t, s)->charged_ns = charged_ns;
+    hf_table_remove(&t->sharers, &s->link);
     hf_free(s);
 }
 
@@ -34,9 +42,12 @@ void hf_flows_bind(struct hf_lane *lane, struct hf_rights_user *user)
     if (s == NULL) {
         s = hf_calloc(1, sizeof *s);
         s->d = lane->d;
-        for (unsigned i = 0; i < FLOW_KINDS; i++)
-            s->flows[i].sharer = s;
         hf_table_add(&lane->d->turns.sharers, &s->link, hash);
+        for (unsigned i = 0; i < FLOW_KINDS; i++) {
+            s->flows[i].sharer = s;
+            if (i != FLOW_CONTROL && lane->d->turns.costs != NULL)
+                s->flows[i].charged_ns = hf_costs_of_new(&lane->d->turns, s)->charged_ns;
+        }
     }
     s->n_holders++;
     hf_flows_unbind(lane);

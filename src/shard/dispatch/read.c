@@ -273,6 +273,8 @@ static void on_read(struct hf_state_read *read)
 
     if (req->turn.is_long)
         hf_turns_end_long_read(req);
+    if (read->reply.buf.len >= LARGE_READ_BYTES && req->command->categories & HF_CATEGORY_FAST)
+        hf_turns_note_large_reply(lane->turn.sharer);
     if (read->tried_ns != 0)
         hf_dispatch_meter_time(req, read->tried_ns);
     hf_free((void *)read->status);

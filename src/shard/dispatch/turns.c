@@ -11,9 +11,14 @@
 #define SLOW_NS MS_NS
 /* A lane keeps its turn until its flow is this far ahead of the next. */
 #define QUANTUM_NS (MS_NS / 4)
-/* So many similar variable commands may be in flight, and so many more for each that has been measured. */
+/* So many similar variable commands may be in flight, and so many more for each that was in flight beside a measured
+ * one. Calls that have come one at a time thus do not vouch for a burst (R844). */
 #define TRIAL_RUNS   2u
-#define TRIAL_GROWTH 4u
+#define TRIAL_GROWTH 8u
+/* If a variable command takes this much longer than twice its estimate, none of its user's is trusted for so many times
+ * as long. Otherwise a few fast ones would clear the way for the next burst of slow ones. */
+#define SURPRISE_NS   (30 * MS_NS)
+#define SUSPECT_TIMES 10u
 /* Estimates are not trusted while an entry takes this much longer than all work in flight should. */
 #define OVERDUE_NS (50 * MS_NS)
 /* Records of at least this size compete with their own user's other writes like another user. */
@@ -99,12 +104,18 @@ static bool is_on_trial(const struct hf_dispatcher *d, const struct hf_cost *c)
     if (c->n_in_flight < TRIAL_RUNS)
         return false;
     since_ns = hf_propose_applying_since_ns(d->proposer);
-    return c->n_in_flight >= TRIAL_RUNS + (uint64_t)TRIAL_GROWTH * c->n_runs ||
+    return c->n_in_flight >= TRIAL_RUNS + c->n_trusted ||
            (since_ns != 0 && d->turns.now_ns > since_ns + d->turns.load.work_ns + OVERDUE_NS);
 }
 
-/* A flow needs no turn while it stays below half of its share of the window. The size of SQL's result is not known
- * yet, so its earlier results decide. */
+/* Only a shared node has others to protect. */
+static bool is_suspect(struct turns *t, const struct sharer *s)
+{
+    return t->window.is_shared && t->now_ns < hf_costs_of_new(t, s)->suspect_until_ns;
+}
+
+/* A flow needs no turn while it stays below half of its share of the window. The size of SQL's result and the time of
+ * a variable command are not known yet, so the earlier ones decide. */
 static bool is_modest(const struct turns *t, const struct hf_dispatch_req *req)
 {
     const struct hf_flow *f = req->turn.flow;
@@ -112,7 +123,7 @@ static bool is_modest(const struct turns *t, const struct hf_dispatch_req *req)
 
     return f->waiting.n == 0 && (f->load.bytes + req->turn.bytes) * parts <= t->window.bytes &&
            (f->load.work_ns + req->turn.work_ns) * parts <= t->window.goal_ns &&
-           (!req->turn.has_sql || f->charged_ns <= t->served_ns + t->window.goal_ns);
+           (!(req->turn.has_sql || req->turn.is_variable) || f->charged_ns <= t->served_ns + t->window.goal_ns);
 }
 
 static bool has_turn(struct turns *t, const struct hf_dispatch_req *req)
@@ -138,18 +149,20 @@ enum hf_wait hf_dispatch_take_turn(struct hf_dispatch_req *req)
     enum flow_kind kind = req->turn.has_sql ? FLOW_SQL : hf_costs_kind(req->command);
     struct hf_cost *c = req->turn.cost = hf_costs_find(t, req->turn.key);
     uint64_t party = kind == FLOW_RECORDS ? 1 : 2;
+    bool is_doubted = req->turn.is_variable && kind == FLOW_KEYS && is_suspect(t, s);
 
     if (is_first_run(req, c))
         c = hf_costs_of_new(t, s);
     req->turn.work_ns = c->mean_ns;
-    req->turn.flow = &s->flows[kind == FLOW_KEYS && c->mean_ns >= SLOW_NS ? FLOW_SLOW : kind];
+    req->turn.flow = &s->flows[is_doubted || (kind == FLOW_KEYS && c->mean_ns >= SLOW_NS) ? FLOW_SLOW : kind];
     if (lane->turn.reserved.n != 0 || never_waits(req))
         return WAIT_NOTHING;
     hf_dispatch_note_user(t, s);
     if (party != t->kinds.last && kind != FLOW_CONTROL && req->user &&
         (!hf_dispatch_is_of_topics(req) || req->turn.bytes >= BATCH_BYTES))
         hf_flows_alternate(t, &t->kinds, party);
-    if (req->turn.is_variable && kind != FLOW_CONTROL && is_on_trial(lane->d, c))
+    if (req->turn.is_variable && kind != FLOW_CONTROL &&
+        (is_on_trial(lane->d, c) || (is_doubted && req->turn.flow->load.n >= TRIAL_RUNS)))
         return WAIT_APPLY;
     if (has_turn(t, req) || is_modest(t, req) || (req->turn.has_sql && hf_dispatch_holds_writer(req)))
         return WAIT_NOTHING;
@@ -162,7 +175,7 @@ bool hf_turns_is_slow(const struct hf_dispatch_req *req)
     return req->turn.is_variable && req->turn.work_ns >= SLOW_NS;
 }
 
-/* Only the result of SQL shows that it runs scripts, which makes its time variable (R465). */
+/* Only the result of SQL shows that it runs scripts or other variable commands (R465). */
 static bool has_scripts_on_trial(struct hf_dispatch_req *req, const struct hf_plan *plan)
 {
     struct hf_dispatcher *d = req->lane->d;
@@ -172,6 +185,8 @@ static bool has_scripts_on_trial(struct hf_dispatch_req *req, const struct hf_pl
         return false;
     hf_turns_update(d);
     req->turn.is_variable = true;
+    if (req->turn.flow->load.n >= TRIAL_RUNS && is_suspect(&d->turns, req->turn.flow->sharer))
+        return true;
     c = hf_costs_find(&d->turns, hf_costs_sized(req->turn.key + plan->scripts_hash, plan->payload.len));
     return is_on_trial(d, is_first_run(req, c) ? hf_costs_of_new(&d->turns, req->turn.flow->sharer) : c);
 }
@@ -265,8 +280,26 @@ static void note_commit(struct turns *t, const struct hf_propose_req *op)
 static void end_run(struct hf_cost *c, const struct hf_propose_req *op, enum hf_fate fate)
 {
     c->n_in_flight -= c->n_in_flight != 0; /* the cell may have been replaced and created again */
-    if (fate == HF_FATE_APPLIED)
-        hf_costs_add(c, op->apply_ns);
+    if (fate != HF_FATE_APPLIED)
+        return;
+    hf_costs_add(c, op->apply_ns);
+    if (c->n_trusted < TRIAL_GROWTH * c->n_in_flight)
+        c->n_trusted = TRIAL_GROWTH * c->n_in_flight;
+}
+
+/* The time counts also if the command was refused for its steps. */
+static void correct_charge(struct turns *t, const struct hf_propose_req *op)
+{
+    struct hf_flow *f = op->turn.flow;
+
+    set_charge(t, f, f->charged_ns + op->apply_ns - op->turn.work_ns);
+    if (op->turn.is_variable && op->apply_ns > 2 * op->turn.work_ns + SURPRISE_NS) {
+        struct hf_cost *c = hf_costs_of_new(t, f->sharer);
+
+        if (c->suspect_until_ns < t->now_ns)
+            c->suspect_until_ns = t->now_ns;
+        c->suspect_until_ns += SUSPECT_TIMES * op->apply_ns;
+    }
 }
 
 static void on_ended(struct hf_propose_req *op, enum hf_fate fate, struct hf_slice reply)
@@ -288,7 +321,7 @@ static void on_ended(struct hf_propose_req *op, enum hf_fate fate, struct hf_sli
     if (op->turn.is_first_run)
         end_run(hf_costs_of_new(t, f->sharer), op, fate);
     if (fate == HF_FATE_APPLIED)
-        set_charge(t, f, f->charged_ns + op->apply_ns - op->turn.work_ns);
+        correct_charge(t, op);
     if (!d->wakes_apply && (t->waiting.n != 0 || d->wait_apply.n != 0)) {
         d->wakes_apply = true;
         hf_dispatch_ask_run(d);
@@ -332,6 +365,7 @@ int hf_turns_propose(struct hf_dispatch_req *req, struct hf_propose_req *op, str
         c = hf_costs_find(t, op->turn.key);
     }
     op->turn.cost = c;
+    op->turn.is_variable = req->turn.is_variable;
     op->turn.is_first_run = is_first_run(req, c);
     c->n_in_flight += c->key == op->turn.key;
     if (op->turn.is_first_run) {
@@ -359,8 +393,11 @@ void hf_turns_update(struct hf_dispatcher *d)
     struct turns *t = &d->turns;
 
     t->now_ns = d->env->boot_ns(d->env);
-    if (t->window.is_shared != (t->now_ns < t->shared_until_ns))
-        hf_window_set_shared(&t->window, !t->window.is_shared);
+    if (t->window.is_shared == (t->now_ns < t->shared_until_ns))
+        return;
+    hf_window_set_shared(&t->window, !t->window.is_shared);
+    if (d->state != NULL)
+        hf_state_set_shared(d->state, t->window.is_shared);
 }
 
 void hf_turns_open(struct hf_dispatcher *d)

@@ -16,7 +16,8 @@
 #include "base/table.h"
 #include "dispatch/dispatch.h"
 
-#define MS_NS UINT64_C(1000000)
+#define MS_NS            UINT64_C(1000000)
+#define LARGE_READ_BYTES (16u << 10)
 
 struct lane_list {
     struct hf_list lanes;
@@ -47,8 +48,9 @@ struct sharer {
     struct hf_dispatcher *d;
     uint64_t n_holders;
     struct hf_flow flows[FLOW_KINDS];
-    struct hf_list readers; /* lanes whose next read waits for its turn */
-    uint64_t read_ns;       /* expected of its reads on the state thread */
+    struct hf_list readers;  /* lanes whose next read waits for its turn */
+    uint64_t read_ns;        /* expected of its reads on the state thread */
+    uint64_t large_until_ns; /* its reads of the category @fast take turns (boot clock) */
 };
 
 /* The recent times of one user's similar commands. Another key may take over the cell at any time. */
@@ -56,6 +58,10 @@ struct hf_cost {
     uint64_t key, used_ns;
     uint64_t sum_ns, mean_ns;
     uint32_t n_summed, n_runs, n_in_flight;
+    uint32_t n_trusted; /* so many more than at first may be in flight */
+    /* In the cell of a user's first runs, which outlasts its connections. */
+    uint64_t suspect_until_ns; /* none of its estimates is trusted (boot clock) */
+    uint64_t charged_ns;       /* of its flows when it left */
 };
 
 struct window {
@@ -147,6 +153,8 @@ HF_MUST_CHECK int hf_turns_propose(struct hf_dispatch_req *req, struct hf_propos
 /* turns_read.c */
 /* Passes req->op.read to the state, now or in its turn. The reads of a lane keep their order. */
 void hf_turns_read(struct hf_dispatch_req *req);
+/* A read of the category @fast has returned at least LARGE_READ_BYTES. */
+void hf_turns_note_large_reply(struct sharer *s);
 /* A read that has set the lane's n_long has returned. */
 void hf_turns_end_long_read(struct hf_dispatch_req *req);
 /* Passes all waiting reads to the state. */

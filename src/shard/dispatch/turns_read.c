@@ -1,7 +1,9 @@
 /* turns_read.c: limits the time that one user's reads occupy in the queue of the state thread; see turns.h.
  *
  * A read waits here after its gate, so the distance to other nodes does not matter. It then sees a later state, which
- * every level allows. A long read counts only until it leaves the state thread. */
+ * every level allows. A long read counts only until it leaves the state thread.
+ *
+ * Reads of the category @fast are not even measured, unless they may be large on a shared node. */
 #include "dispatch/internal.h"
 
 /* The work that all users together may have queued. */
@@ -9,6 +11,9 @@
 #define ALONE_NS  (100 * MS_NS)
 /* Expected of a read that has not been measured. */
 #define UNKNOWN_NS (MS_NS / 10)
+/* A read with more words may be large, and so may all reads of a user for this time after a large reply. */
+#define FAST_WORDS_MAX 32u
+#define LARGE_NS       (1000 * MS_NS)
 
 static void on_tried(struct hf_state_read *read, bool is_long);
 
@@ -61,8 +66,8 @@ static void on_tried(struct hf_state_read *read, bool is_long)
     read->on_tried = NULL;
     s->read_ns -= req->turn.work_ns;
     s->d->turns.n_reading -= s->read_ns == 0;
-    if (req->turn.cost->key == req->turn.key)
-        hf_costs_add(req->turn.cost, read->tried_ns);
+    if (req->turn.cost->key == req->turn.key) /* a long read may not have been tried */
+        hf_costs_add(req->turn.cost, is_long && read->tried_ns < MS_NS ? MS_NS : read->tried_ns);
     if (is_long) {
         req->turn.is_long = true;
         req->lane->turn.n_long++;
@@ -73,10 +78,24 @@ static void on_tried(struct hf_state_read *read, bool is_long)
 
 void hf_turns_end_long_read(struct hf_dispatch_req *req)
 {
+    hf_dispatch_note_user(&req->lane->d->turns, req->lane->turn.sharer); /* it may have been sent long ago */
     req->turn.is_long = false;
     req->lane->turn.n_long--;
     update_place(req->lane);
     serve(req->lane->turn.sharer);
+}
+
+void hf_turns_note_large_reply(struct sharer *s)
+{
+    s->large_until_ns = s->d->turns.now_ns + LARGE_NS;
+}
+
+static bool is_small(const struct hf_dispatch_req *req, const struct sharer *s)
+{
+    const struct turns *t = &s->d->turns;
+
+    return req->command->categories & HF_CATEGORY_FAST &&
+           (!t->window.is_shared || (t->now_ns >= s->large_until_ns && req->args.n <= FAST_WORDS_MAX));
 }
 
 void hf_turns_read(struct hf_dispatch_req *req)
@@ -87,9 +106,11 @@ void hf_turns_read(struct hf_dispatch_req *req)
 
     if (!is_about_node)
         hf_dispatch_note_user(&lane->d->turns, s);
+    req->op.read.account = s->link.hash;
+    req->op.read.sender_realm = req->context.carrier.realm;
     if (lane->turn.reads.first) {
         hf_dispatch_push(&lane->turn.reads, req);
-    } else if (is_about_node || req->command->categories & HF_CATEGORY_FAST) {
+    } else if (is_about_node || is_small(req, s)) {
         hf_state_read(lane->d->state, &req->op.read);
     } else if (hf_list_is_empty(&s->readers) && lane->turn.n_long == 0 && has_room(s)) {
         pass(s, req);

@@ -279,6 +279,7 @@ static void look(struct hf_waiter *w)
     read->data = w;
     read->cb = on_looked;
     read->command = w->d->look;
+    read->account = w->req->lane->turn.sharer->link.hash;
     read->shown_clock_ms = hf_propose_cluster_clock(w->d->proposer, &term);
     read->args = hf_dispatch_wrap_wait(w->req, w->d->look, NULL);
     hf_state_read(w->d->state, read);

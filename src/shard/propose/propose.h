@@ -37,7 +37,7 @@ struct hf_propose_req { /* embedded in a structure of the caller */
         struct hf_flow *flow;
         struct hf_cost *cost;
         uint64_t key, work_ns, proposed_ns, bytes_in_flight;
-        bool is_first_run;
+        bool is_first_run, is_variable;
     } turn; /* for dispatch/turns.c */
     /* private */
     struct hf_propose_req *next;

@@ -46,6 +46,7 @@ struct hf_store *open_store_at(const char *path);
 
 TCase *apply_case(void);
 TCase *state_case(void);
+TCase *long_reads_case(void);
 TCase *redo_files_case(void);
 TCase *room_case(void);
 TCase *pressure_case(void);

@@ -9,6 +9,7 @@ int main(void)
 
     suite_add_tcase(suite, apply_case());
     suite_add_tcase(suite, state_case());
+    suite_add_tcase(suite, long_reads_case());
     suite_add_tcase(suite, redo_files_case());
     suite_add_tcase(suite, room_case());
     suite_add_tcase(suite, pressure_case());

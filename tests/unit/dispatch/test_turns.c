@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "command/ops.h"
 #include "pipeline/pipeline.h"
+#include "sql/sql.h"
 
 #define US_NS   UINT64_C(1000)
 #define MS_NS   UINT64_C(1000000)
@@ -17,7 +18,7 @@ static uint64_t script_ns;
 
 static uint64_t cost_ns(uint16_t op)
 {
-    return op == HF_OP_EVAL ? script_ns : US_NS;
+    return op == HF_OP_EVAL || op == HF_OP_EXEC ? script_ns : US_NS;
 }
 
 static void lead(unsigned trip_ms)
@@ -484,6 +485,151 @@ START_TEST(test_few_of_many_different_new_scripts_are_proposed)
 }
 END_TEST
 
+/* ---- requests that use up their budget ---------------------------------------------------------------- */
+
+#define BUDGET_NS (200 * MS_NS)
+
+/* The node is shared, and the log is empty. */
+static struct hf_lane *begin_shared(void)
+{
+    struct hf_lane *lane;
+
+    lead(0);
+    lane = hf_lane_open(d);
+    for (unsigned i = 0; i < 4; i++) {
+        struct request *r = send_as(lane, i % 2 ? "busy" : "default", "set k v", 0);
+
+        settle();
+        hf_free(r);
+    }
+    return lane;
+}
+
+/* Returns how many of the calls are proposed before the first is applied. Then all end. */
+static uint32_t count_burst(struct hf_lane *lane, uint16_t op)
+{
+    uint32_t before = 0, n;
+
+    for (uint64_t i = 1; i <= consensus.last_index; i++)
+        before += count_in_entry(consensus.log[i], op);
+    n = count_in_log(op) - before;
+    while (calls[N_BUSY - 1]->calls == 0)
+        settle();
+    close_calls(lane);
+    return n;
+}
+
+static void make_transaction(struct request *r, const char *command, unsigned n)
+{
+    static struct hf_slice words[2 + 20 * 4];
+    struct hf_slice one[] = {hf_slice_str("3"), hf_slice_str(command), hf_slice_str("a"), hf_slice_str("1")};
+
+    words[0] = hf_slice_str("_exec");
+    words[1] = hf_slice_str("0");
+    for (unsigned i = 0; i < n; i++)
+        memcpy(words + 2 + 4 * (size_t)i, one, sizeof one);
+    r->req.args = (struct hf_args){words, 2 + 4 * n};
+    r->req.command = hf_command_internal(words[0]);
+}
+
+START_TEST(test_few_of_the_first_transactions_that_may_be_slow_are_proposed)
+{
+    static const char *const commands[] = {"sdiffstore", "lcs", "append"};
+    struct hf_lane *lane = begin_shared();
+
+    script_ns = US_NS;
+    for (unsigned i = 0; i < N_BUSY; i++) {
+        calls[i] = new_request("ping");
+        make_transaction(calls[i], commands[_i], _i == 2 ? 20 : 1);
+        calls[i]->req.user = hf_rights_find(begin_rights, hf_slice_str("busy"));
+        hf_lane_submit(lane, &calls[i]->req);
+    }
+    ck_assert_uint_eq(count_burst(lane, HF_OP_EXEC), 2);
+    end();
+}
+END_TEST
+
+/* The burst has the same script as the earlier calls, or each call has a new one. */
+START_TEST(test_r844_calls_one_at_a_time_do_not_vouch_for_a_burst)
+{
+    struct hf_lane *lane = begin_shared();
+
+    script_ns = US_NS;
+    for (int i = 0; i < 50; i++) {
+        struct request *r = send_as(lane, "busy", "eval loop 0", 0);
+
+        r->text[1][1] = (char)('o' + i * _i);
+        settle();
+        hf_free(r);
+    }
+    hf_lane_close(lane, release);
+    lane = send_calls("eval loop 0", 0);
+    for (int i = 0; _i == 1 && i < (int)N_BUSY; i++)
+        calls[i]->text[1][0] = (char)(i + 'm');
+    ck_assert_uint_eq(count_burst(lane, HF_OP_EVAL), 2);
+    end();
+}
+END_TEST
+
+START_TEST(test_r844_fast_calls_do_not_clear_the_way_after_a_slow_one)
+{
+    struct hf_lane *lane = begin_shared();
+    struct request *slow = send_as(lane, "busy", "eval slow 0", 0);
+
+    script_ns = 2 * BUDGET_NS;
+    settle();
+    hf_free(slow);
+    hf_lane_close(lane, release);
+    script_ns = US_NS;
+    for (unsigned i = 0; i < 2; i++)
+        ck_assert_uint_le(count_burst(send_calls("eval fast 0", 0), HF_OP_EVAL), 2);
+    test_env_pass(&te, 4000);
+    (void)count_burst(send_calls("eval fast 0", 0), HF_OP_EVAL);
+    ck_assert_uint_eq(count_burst(send_calls("eval fast 0", 0), HF_OP_EVAL), N_BUSY);
+    end();
+}
+END_TEST
+
+START_TEST(test_a_quiet_user_waits_for_two_budgets_at_most)
+{
+    struct client *quiet;
+
+    begin_model(2);
+    script_ns = BUDGET_NS;
+    quiet = add_clients(1, quiet_client);
+    add_clients(N_BUSY, loads[2]);
+    for (unsigned ms = 0; ms < 3000; ms++) {
+        run_ms(1);
+        ck_assert_uint_le(quiet->sum_us, 2 * BUDGET_NS / US_NS + 10000);
+    }
+    end_model();
+}
+END_TEST
+
+/* The slow user has one connection, or a new one for each call. Each call takes as long as 40 of the other's writes. */
+START_TEST(test_a_spent_budget_counts_in_the_turn_of_its_user)
+{
+    struct client *slow;
+    uint64_t n = 0, n_slow = 0;
+
+    begin_model(2);
+    script_ns = BUDGET_NS;
+    add_clients(N_BUSY, (struct client){.user = "default", .line = "set k v", .bytes = 100000});
+    slow = add_clients(1, (struct client){.user = "busy", .line = "eval return 0", .pause_ns = MS_NS});
+    for (unsigned ms = 0; ms < 4000; ms++) {
+        n += run_ms(1);
+        n_slow += slow->n;
+        if (_i == 1 && slow->n != 0) {
+            hf_lane_close(slow->lane, release);
+            slow->lane = hf_lane_open(d);
+        }
+    }
+    ck_assert_uint_ge(n_slow, 5);
+    ck_assert_uint_ge(n, 25 * n_slow);
+    end_model();
+}
+END_TEST
+
 /* ---- other queues ------------------------------------------------------------------------------------- */
 
 START_TEST(test_a_quiet_user_is_forwarded_beside_a_full_window)
@@ -531,6 +677,39 @@ START_TEST(test_slow_reads_of_one_user_do_not_fill_the_queue_of_the_state)
 }
 END_TEST
 
+static void find_large_value(struct hf_state *st, struct hf_state_read *read)
+{
+    (void)st;
+    hf_reply_bulk(&read->reply, hf_slice(value, 20000));
+}
+
+START_TEST(test_large_gets_of_one_user_do_not_fill_the_queue_of_the_state)
+{
+    struct hf_lane *first = begin_shared(), *quiet = hf_lane_open(d), *lane;
+    struct request *read;
+
+    state.read_ns = MS_NS;
+    state.on_read = find_large_value;
+    for (unsigned i = 0; i < 2; i++) {
+        read = send_as(first, "busy", "get k", 0);
+        settle();
+        hf_free(read);
+    }
+    lane = send_calls("get k", 0);
+    read = send_as(quiet, "default", "get q", 0);
+    while (calls[N_BUSY - 1]->calls == 0)
+        settle();
+    ck_assert_uint_lt(read->order, calls[5]->order);
+    for (unsigned i = 1; i < N_BUSY; i++)
+        ck_assert_uint_lt(calls[i - 1]->order, calls[i]->order);
+    hf_free(read);
+    close_calls(lane);
+    hf_lane_close(first, release);
+    hf_lane_close(quiet, release);
+    end();
+}
+END_TEST
+
 static struct hf_dispatch_req *statements[N_BUSY];
 static unsigned n_statements;
 
@@ -539,6 +718,17 @@ static void take_statement(void *data, struct hf_dispatch_req *req, struct hf_pl
     (void)data, (void)plan, (void)term;
     statements[n_statements++] = req;
 }
+
+START_TEST(test_r465_other_slow_commands_of_sql_count_like_scripts)
+{
+    struct hf_slice words[] = {hf_slice_str(_i == 0 ? "incrby" : "sdiffstore"), hf_slice_str("a"), hf_slice_str("1")};
+    struct hf_buf commands = {0}, error = {0};
+
+    ck_assert(hf_sql_put_command(HF_LEVEL_MAX, words, 3, &commands, &error));
+    ck_assert_int_eq(hf_sql_hash_scripts(0, hf_buf_slice(&commands)) != 0, _i);
+    hf_buf_free(&commands);
+}
+END_TEST
 
 static void ignore_lane(void *data, const struct hf_lane *lane)
 {
@@ -725,8 +915,8 @@ START_TEST(test_r465_few_results_with_new_scripts_are_proposed)
         n++;
     ck_assert_uint_eq(n, 12);
     settle();
-    while (n < 18)
-        ck_assert_int_eq(propose_commands(statements[n++], 100, _i == 0 ? 1 : 10), 0);
+    for (; n < 18; n++)
+        ck_assert_int_eq(propose_commands(statements[n], 100, _i == 0 ? 1 : n), 0);
     close_calls(lane);
     while (n < N_BUSY)
         hf_dispatch_end_sql(statements[n++], HF_FATE_REFUSED, 0);
@@ -754,12 +944,19 @@ TCase *turns_case(void)
     tcase_add_test(tc, test_other_writes_of_the_same_user_pass_slow_calls);
     tcase_add_test(tc, test_a_script_that_has_become_slow_is_held_while_it_runs);
     tcase_add_test(tc, test_few_of_many_different_new_scripts_are_proposed);
+    tcase_add_loop_test(tc, test_few_of_the_first_transactions_that_may_be_slow_are_proposed, 0, 3);
+    tcase_add_loop_test(tc, test_r844_calls_one_at_a_time_do_not_vouch_for_a_burst, 0, 2);
+    tcase_add_test(tc, test_r844_fast_calls_do_not_clear_the_way_after_a_slow_one);
+    tcase_add_test(tc, test_a_quiet_user_waits_for_two_budgets_at_most);
+    tcase_add_loop_test(tc, test_a_spent_budget_counts_in_the_turn_of_its_user, 0, 2);
     tcase_add_test(tc, test_a_quiet_user_is_forwarded_beside_a_full_window);
     tcase_add_test(tc, test_slow_reads_of_one_user_do_not_fill_the_queue_of_the_state);
+    tcase_add_test(tc, test_large_gets_of_one_user_do_not_fill_the_queue_of_the_state);
     tcase_add_test(tc, test_sql_is_charged_with_what_it_adds_to_the_log);
     tcase_add_test(tc, test_r382_only_proposed_sql_occupies_the_window);
     tcase_add_loop_test(tc, test_r382_only_the_holder_of_the_writer_needs_no_turn, 0, 2);
     tcase_add_test(tc, test_r382_blocked_pops_do_not_occupy_the_window);
     tcase_add_loop_test(tc, test_r465_few_results_with_new_scripts_are_proposed, 0, 2);
+    tcase_add_loop_test(tc, test_r465_other_slow_commands_of_sql_count_like_scripts, 0, 2);
     return tc;
 }

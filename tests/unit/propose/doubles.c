@@ -343,6 +343,11 @@ void hf_state_read(struct hf_state *st, struct hf_state_read *req)
     st->n_reads++;
 }
 
+void hf_state_set_shared(struct hf_state *st, bool is_shared)
+{
+    (void)st, (void)is_shared;
+}
+
 void hf_state_want_feed(struct hf_state *st, unsigned wants)
 {
     st->feed_wants = wants;
