@@ -28,6 +28,6 @@ defect("expiring-runs-at-any-level", "R761", "sorted runs have keys with an expi
        case="test_store test_r761_keys_that_expire_go_to_runs_from_level_7")
 
 defect("hold-cursor-passes-overdue", "R775", "a start during a hold skips the overdue keys of tenants",
-       ("src/storage/store/expiry.c", "        if (due[i] != 0 && due[i] < at)\n",
-        "        if (due[i] != 0 && due[i] < at && !$hold-cursor-passes-overdue)\n"),
+       ("src/storage/store/expiry.c", "    if (saves_cursor(s))\n",
+        "    if ($hold-cursor-passes-overdue)\n        at = 0;\n    if (saves_cursor(s))\n"),
        case="test_store a_start_during_a_hold_finds_the_overdue_rows_of_realms")

@@ -272,8 +272,7 @@ bool cache_free_some(struct row_cache *c, uint64_t n_max)
     }
     hf_free(c->changed.at);
     hf_buf_free(&c->removed);
-    hf_heap_free(&c->due);
-    hf_heap_free(&c->items);
+    heaps_free(c);
     memset(c, 0, sizeof *c);
     return true;
 }

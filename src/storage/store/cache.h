@@ -7,6 +7,7 @@
 #include "base/heap.h"
 #include "base/util.h"
 #include "disk/row.h"
+#include "store/turns.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -45,6 +46,14 @@ struct hand {
     unsigned stripe; /* the part of the memory whose rows this round considers */
 };
 
+/* Changed and frozen rows by (time, key), in one heap for each owner_of_key. */
+struct due_rows {
+    struct hf_heap plain;  /* of owner 0 */
+    struct hf_heap owners; /* struct owned_heap of the others */
+    struct hf_table by_owner;
+    uint64_t seed;
+};
+
 struct row_cache {
     struct table keys, nodes;
     /* keys_hand visits only keys. If `hand` did that, it would lose its position among the tree nodes. */
@@ -58,8 +67,8 @@ struct row_cache {
     bool is_saving;        /* a redo file has part of this generation */
     struct hf_buf removed; /* changed rows removed since its last piece; see redo_format.h */
     uint8_t generation;
-    struct hf_heap due;    /* changed and frozen rows with their own expiry, by (expiry, key) */
-    struct hf_heap items;  /* changed and frozen collections with expiring items */
+    struct due_rows due;   /* rows with their own expiry */
+    struct due_rows items; /* collections with expiring items */
     struct leases *leases; /* each lease has a heap of its rows */
     struct undo undo;
     struct row_cache *next; /* in the list of caches that FLUSHALL has left */
@@ -153,6 +162,7 @@ void heaps_insert(struct row_cache *c, struct row *r); /* by its expiry, lease a
 void heaps_remove(struct row_cache *c, struct row *r);
 void heaps_move(struct row_cache *c, struct row *r); /* after a move, or for a copy that replaces it */
 void heaps_refill_leases(struct row_cache *c);       /* the heaps of all leases must be empty */
+void heaps_free(struct row_cache *c);
 void heaps_check(const struct row_cache *c, const struct row *r);
 
 #endif

@@ -72,7 +72,7 @@ struct grant_owner *grants_hold_owner(struct grants *t, uint64_t realm)
 
     if (!owner) {
         owner = hf_calloc(1, sizeof *owner);
-        owner->realm = realm;
+        owner->realm = owner->ended.owner = realm;
         hf_table_add(&t->owners, &owner->link, hash_id(realm));
     }
     return owner;
@@ -83,6 +83,7 @@ void grants_release_owner(struct grants *t, struct grant_owner *owner)
     if (owner == &t->root || owner->n != 0 || owner->result_bytes != 0)
         return;
     hf_table_remove(&t->owners, &owner->link);
+    hf_heap_free(&owner->ended.items);
     hf_free(owner);
 }
 
@@ -180,21 +181,30 @@ void grants_set_digest(struct grants *t, struct grant *g, uint64_t low, uint64_t
     g->digest[1] = high;
 }
 
+static void set_ended(struct grants *t, struct grant *g, bool is_ended)
+{
+    struct owned_heap *h = &g->owner->ended;
+    const struct grant *first;
+
+    g->is_ended = is_ended;
+    (is_ended ? hf_heap_insert : hf_heap_remove)(&h->items, &by_id, g);
+    first = hf_heap_first(&h->items);
+    owners_update(&t->ended, h, first ? (int64_t)first->id : 0);
+}
+
 void grants_end(struct grants *t, struct grant *g)
 {
     HF_ASSERT(!g->is_ended);
     hf_heap_remove(&t->due, &by_expiry, g);
     t->n_ends[end_counter(g->owner->realm)]++;
     g->owner->n_live--;
-    g->is_ended = true;
-    hf_heap_insert(&t->ended, &by_id, g);
+    set_ended(t, g, true);
 }
 
 void grants_revive(struct grants *t, struct grant *g, int64_t ttl_ms, int64_t expires_at_ms)
 {
     HF_ASSERT(g->is_ended);
-    hf_heap_remove(&t->ended, &by_id, g);
-    g->is_ended = false;
+    set_ended(t, g, false);
     g->owner->n_live++;
     g->ttl_ms = ttl_ms;
     g->expires_at_ms = expires_at_ms;
@@ -235,11 +245,14 @@ void grants_remove(struct grants *t, struct grant *g)
     }
     grants_set_digest(t, g, 0, 0);
     dirty_remove(t, g);
-    hf_heap_remove(g->is_ended ? &t->ended : &t->due, g->is_ended ? &by_id : &by_expiry, g);
+    g->owner->n_live -= !g->is_ended;
+    if (g->is_ended)
+        set_ended(t, g, false);
+    else
+        hf_heap_remove(&t->due, &by_expiry, g);
     hf_table_remove(&t->table, &g->link);
     hf_list_remove(&g->owner->all, &g->in_all);
     g->owner->n--;
-    g->owner->n_live -= !g->is_ended;
     grants_release_owner(t, g->owner);
     t->n--;
 }
@@ -258,12 +271,14 @@ void grants_free(struct grants *t)
 {
     for (struct grant_owner *owner = hf_table_first(&t->owners), *next; owner; owner = next) {
         next = hf_table_next(&t->owners, &owner->link);
+        hf_heap_free(&owner->ended.items);
         hf_free(owner);
     }
     hf_table_free(&t->owners);
     hf_table_free(&t->table);
     hf_heap_free(&t->due);
     hf_heap_free(&t->ended);
+    hf_heap_free(&t->root.ended.items);
     hf_free(t->dirty.at);
     hf_free(t->removed);
     memset(t, 0, sizeof *t);
@@ -281,7 +296,8 @@ void grants_check(const struct grants *t, int64_t now_ms)
         n_dirty += g->dirty_pos != 0;
         HF_ASSERT(!grant_next(g) || g->id < grant_next(g)->id);
         HF_ASSERT(grants_find(t, g->id) == g);
-        HF_ASSERT(g->is_ended ? hf_heap_holds(&t->ended, &by_id, g) : hf_heap_holds(&t->due, &by_expiry, g));
+        HF_ASSERT(g->is_ended ? hf_heap_holds(&g->owner->ended.items, &by_id, g)
+                              : hf_heap_holds(&t->due, &by_expiry, g));
         HF_ASSERT(g->is_ended == (g->expires_at_ms <= now_ms));
         HF_ASSERT(g->dirty_pos == 0 || t->dirty.at[g->dirty_pos - 1] == g);
         HF_ASSERT(g->dirty_pos != 0 || g->is_stored);
@@ -290,7 +306,7 @@ void grants_check(const struct grants *t, int64_t now_ms)
         n_live += o->n_live;
     HF_ASSERT(n_live == t->due.n);
     HF_ASSERT(n == t->n);
-    HF_ASSERT(n_ended == t->ended.n);
+    HF_ASSERT((n_ended == 0) == (t->ended.n == 0));
     HF_ASSERT(n - n_ended == t->due.n);
     HF_ASSERT(n_dirty == t->dirty.n);
 }

@@ -9,6 +9,7 @@
 #include "disk/connection.h"
 #include "disk/file.h"
 #include "store/realm_grants.h"
+#include "store/turns.h"
 
 #define STORE_LEASE_SEED   0x6c6561736573ull
 #define STORE_SESSION_SEED 0x73657373696f6e73ull
@@ -20,7 +21,8 @@
 struct grant_owner {
     struct hf_table_link link;
     uint64_t realm;
-    struct hf_list all; /* in order of id */
+    struct hf_list all;      /* in order of id */
+    struct owned_heap ended; /* by id */
     uint32_t n, n_live;
     uint64_t result_bytes;
     struct hf_list guests; /* its results in the sessions of nodes, in an order that differs between nodes */
@@ -35,7 +37,7 @@ struct grant {
     int64_t ttl_ms, expires_at_ms;
     uint64_t digest[2];
     struct hf_list_node in_all;
-    uint32_t heap_pos;  /* 1-based position in `due` or `ended` */
+    uint32_t heap_pos;  /* 1-based position in `due`, or in its owner's `ended` */
     uint32_t dirty_pos; /* 1-based position in `dirty`; 0 = unchanged since the last freeze */
     bool is_ended;
     bool is_stored; /* the database has rows of it, or a frozen generation does */
@@ -53,7 +55,7 @@ struct grants {
     struct grant_owner root;
     struct hf_table owners; /* of realms */
     struct hf_heap due;     /* live grants by (expiry, id) */
-    struct hf_heap ended;   /* ended grants by id */
+    struct hf_heap ended;   /* the owners' heaps of ended grants */
     struct grant_vec dirty;
     uint64_t n_ends[GRANT_END_COUNTERS]; /* see grants_ends */
     uint64_t *removed;                   /* ids to delete from the database */
@@ -65,9 +67,10 @@ struct grants {
  * the number of keys, because each key has its own term. The realm is added to the seed, also for a session. */
 struct lease {
     struct grant g;
-    uint64_t n_keys;     /* rows attached to it */
-    struct hf_heap rows; /* the changed ones among them */
-    bool is_undone;      /* during undo: remove the lease with its last key */
+    uint64_t n_keys;      /* rows attached to it */
+    struct hf_heap rows;  /* the changed ones among them */
+    struct hf_buf passed; /* once it has ended: all stored keys before this one have changed */
+    bool is_undone;       /* during undo: remove the lease with its last key */
 };
 
 struct leases {
@@ -166,7 +169,7 @@ void grants_check(const struct grants *t, int64_t now_ms);
 
 static inline struct grant *grants_first_ended(const struct grants *t)
 {
-    return hf_heap_first(&t->ended);
+    return owners_first(&t->ended, &(struct round){0});
 }
 
 /* Load the tables, which files of earlier releases may lack. If out is NULL, only the sum is computed. */

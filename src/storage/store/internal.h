@@ -21,7 +21,7 @@
  *   visit.c        scans, random keys, the full digest
  *   sample.c       candidates for eviction; usage.c records the use of keys
  *   pause.c        long reads that pause for other work
- *   expiry.c       deleting what has expired
+ *   expiry.c       deleting what has expired; turns.c shares that among the root and the realms
  *   tree.c         lookups in B+trees; tree_change.c changes them
  *   patch.c        small changes of leaves, kept without the leaf
  *   items.c        collections
@@ -84,6 +84,9 @@ struct due_index {
     unsigned n, used;
     struct hf_buf keys;
     bool skips_root; /* during a hold, due_ms and the cursor apply only to the rows of realms */
+    bool is_lane;    /* it has only the rows of `owner`. Otherwise it may lack those of the owners with a lane */
+    uint64_t owner;
+    struct due_index *lane; /* owned; the first or next one */
 };
 
 /* Everything that the first FLUSHALL after a savepoint discards. */
@@ -271,6 +274,7 @@ struct hf_store {
     struct realms realms;
 
     struct due_index due_keys, due_items, due_lease_keys;
+    bool takes_turns;   /* in this entry; see turns.h */
     uint64_t due_lease; /* the lease that due_lease_keys refers to; 0 = none */
 
     struct {

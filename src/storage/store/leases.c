@@ -48,6 +48,7 @@ static struct lease *insert(struct leases *t, uint64_t realm, uint64_t id, int64
 static void lease_free(struct lease *l)
 {
     hf_heap_free(&l->rows);
+    hf_buf_free(&l->passed);
     hf_free(l);
 }
 

@@ -5,6 +5,7 @@ store_lib = static_library('hf_store', files(
     'page_catalog.c', 'page_cache.c', 'page_check.c', 'page_commit.c', 'page_databases.c', 'page_diff.c',
     'page_history.c', 'page_sizes.c', 'pages.c',
     'realm_directory.c', 'realm_format.c', 'realm_keyspaces.c', 'realm_scripts.c', 'realms.c',
-    'sample.c', 'tree.c', 'tree_change.c', 'tree_check.c', 'undo.c', 'usage.c', 'users.c', 'verify.c', 'visit.c', 'watch.c'),
+    'sample.c', 'tree.c', 'tree_change.c', 'tree_check.c', 'turns.c', 'undo.c', 'usage.c', 'users.c', 'verify.c', 'visit.c',
+    'watch.c'),
   include_directories: inc, dependencies: [disk_dep])
 store_dep = declare_dependency(link_with: store_lib, include_directories: inc, dependencies: [disk_dep])

@@ -137,20 +137,30 @@ static void sample_stored(struct sample *x)
     hf_buf_free(&from);
 }
 
-/* The first rows of a heap are only roughly its least ones, but they include the least. */
+/* The first rows of a heap are only roughly its least ones, but they include the least. Keys that begin like those of
+ * a realm are in further heaps. */
 static void sample_changed(struct sample *x)
 {
-    const struct hf_heap *heap = &x->s->cache.due;
-    uint32_t n_before = x->n_found, i = x->at->n_changed;
-    uint64_t end = i + (uint64_t)x->n_wanted * EFFORT;
+    const struct due_rows *d = &x->s->cache.due;
+    uint32_t n_before = x->n_found, i = x->at->n_changed, k = x->at->heap;
+    uint64_t left = (uint64_t)x->n_wanted * EFFORT;
 
-    while (i < heap->n && i < end && x->n_found - n_before < x->n_wanted) {
-        const struct row *r = heap->at[++i];
+    for (; k <= d->owners.n; k++, i = 0) {
+        const struct hf_heap *heap = k == 0 ? &d->plain : &((struct owned_heap *)d->owners.at[k])->items;
 
-        offer_at(x, hash_database(r->hash), row_key(r));
+        for (; i < heap->n && left != 0 && x->n_found - n_before < x->n_wanted; left--) {
+            const struct row *r = heap->at[++i];
+
+            offer_at(x, hash_database(r->hash), row_key(r));
+        }
+        if (i < heap->n)
+            break;
     }
-    x->at->n_ends[CHANGED] += i >= heap->n;
-    x->at->n_changed = i >= heap->n || (x->kind == HF_SAMPLE_SOONEST && x->n_found != n_before) ? 0 : i;
+    x->at->n_ends[CHANGED] += k > d->owners.n;
+    if (k > d->owners.n || (x->kind == HF_SAMPLE_SOONEST && x->n_found != n_before))
+        i = k = 0;
+    x->at->n_changed = i;
+    x->at->heap = k;
 }
 
 /* Whether a sample of the index may end before it reaches a key of the root. */

@@ -22,10 +22,10 @@ struct hf_sampler {
     uint64_t hash;
     int64_t due_ms; /* with due_key: in the database's index of expiry times */
     struct hf_buf due_key;
-    uint64_t durable_index; /* at which the index had no evictable key before that */
-    uint32_t n_changed;     /* in the heap of changed rows */
-    uint32_t n_ends[2];     /* of the stored and the changed rows, reached since the last evictable key */
-    bool is_skipping;       /* the last sample of the index found nothing, and realms have expiring keys */
+    uint64_t durable_index;   /* at which the index had no evictable key before that */
+    uint32_t heap, n_changed; /* in the heaps of changed rows */
+    uint32_t n_ends[2];       /* of the stored and the changed rows, reached since the last evictable key */
+    bool is_skipping;         /* the last sample of the index found nothing, and realms have expiring keys */
 };
 /* Leaves a zeroed sampler. */
 void hf_sampler_free(struct hf_sampler *sampler);

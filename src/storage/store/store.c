@@ -171,6 +171,7 @@ void hf_store_begin(struct hf_store *s, uint64_t index, uint64_t term, int64_t s
     HF_ASSERT(term >= s->meta.applied_term);
     s->in_entry = true;
     s->expiries_set = 0;
+    s->takes_turns = store_has_realms(s) && hf_store_level(s) >= LEVEL_OF_TURNS;
     s->meta.applied_term = term;
     if (stamp_ms > s->meta.log_time_ms) {
         s->meta.log_time_ms = stamp_ms;

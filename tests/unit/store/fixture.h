@@ -92,6 +92,7 @@ Suite *suite_undo(void);
 Suite *suite_databases(void);
 Suite *suite_broker(void);
 Suite *suite_realm_model(void);
+Suite *suite_turns(void);
 Suite *suite_realms(void);
 Suite *suite_writer(void);
 Suite *suite_redo(void);

@@ -27,6 +27,7 @@ int main(void)
     srunner_add_suite(runner, suite_broker());
     srunner_add_suite(runner, suite_realms());
     srunner_add_suite(runner, suite_realm_model());
+    srunner_add_suite(runner, suite_turns());
     srunner_add_suite(runner, suite_writer());
     srunner_add_suite(runner, suite_redo());
     srunner_add_suite(runner, suite_runs());
