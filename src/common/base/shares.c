@@ -6,6 +6,7 @@
 struct holder {
     struct hf_table_link link;
     uint64_t user, amount;
+    uint32_t rank;
 };
 
 struct hf_fair_user {
@@ -24,6 +25,20 @@ static uint64_t hash_of(uint64_t user)
 
 /* ---- the tally ---------------------------------------------------------------------------------------- */
 
+static bool holds_more(const void *a, const void *b)
+{
+    return ((const struct holder *)a)->amount > ((const struct holder *)b)->amount;
+}
+
+static const struct hf_heap_order by_amount = {holds_more, offsetof(struct holder, rank)};
+
+static void rank(struct hf_heap *ranks, struct holder *h)
+{
+    (h->amount == 0 ? hf_heap_remove : h->rank == 0 ? hf_heap_insert : hf_heap_update)(ranks, &by_amount, h);
+    if (ranks->n == 0)
+        hf_heap_free(ranks);
+}
+
 void hf_tally_add(struct hf_tally *t, uint64_t user, int64_t amount)
 {
     struct holder *h;
@@ -39,6 +54,8 @@ void hf_tally_add(struct hf_tally *t, uint64_t user, int64_t amount)
     HF_ASSERT((int64_t)h->amount + amount >= 0);
     h->amount += (uint64_t)amount;
     t->total += (uint64_t)amount;
+    if (t->is_ranked)
+        rank(&t->ranks, h);
     if (h->amount != 0)
         return;
     hf_table_remove(&t->users, &h->link);
@@ -71,10 +88,10 @@ uint64_t hf_tally_largest(const struct hf_tally *t, uint64_t except)
 
 uint64_t hf_tally_top(const struct hf_tally *t)
 {
-    const struct holder *top = hf_table_first(&t->users);
+    const struct holder *top = t->is_ranked ? hf_heap_first(&t->ranks) : hf_table_first(&t->users);
 
     HF_ASSERT(top != NULL);
-    for (const struct holder *h = top; h != NULL; h = hf_table_next(&t->users, &h->link))
+    for (const struct holder *h = top; h != NULL && !t->is_ranked; h = hf_table_next(&t->users, &h->link))
         if (h->amount > top->amount)
             top = h;
     return top->user;
@@ -87,6 +104,7 @@ void hf_tally_clear(struct hf_tally *t)
         hf_free(h);
     }
     hf_table_free(&t->users);
+    hf_heap_free(&t->ranks);
     t->total = 0;
 }
 

@@ -3,6 +3,7 @@
 #ifndef HF_BASE_SHARES_H
 #define HF_BASE_SHARES_H
 
+#include "base/heap.h"
 #include "base/list.h"
 #include "base/table.h"
 
@@ -10,6 +11,8 @@
 struct hf_tally {
     struct hf_table users;
     uint64_t total;
+    bool is_ranked; /* set it while the tally is empty, if hf_tally_top is frequent and there may be many users */
+    struct hf_heap ranks;
 };
 
 /* A user's amount must not become negative. */
@@ -17,7 +20,7 @@ void hf_tally_add(struct hf_tally *t, uint64_t user, int64_t amount);
 uint64_t hf_tally_of(const struct hf_tally *t, uint64_t user);
 /* Returns the largest amount of a user other than `except`, or 0. It visits all users. */
 uint64_t hf_tally_largest(const struct hf_tally *t, uint64_t except);
-/* Returns the user that holds the most. The tally must not be empty. It visits all users. */
+/* Returns the user that holds the most. The tally must not be empty. Unless it is ranked, this visits all users. */
 uint64_t hf_tally_top(const struct hf_tally *t);
 void hf_tally_clear(struct hf_tally *t);
 

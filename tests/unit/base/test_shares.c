@@ -46,10 +46,25 @@ START_TEST(test_users_take_turns)
 }
 END_TEST
 
+START_TEST(test_a_ranked_tally_knows_its_top)
+{
+    struct hf_tally held = {.is_ranked = true};
+
+    for (uint64_t i = 1; i < 200; i++) {
+        uint64_t user = i * i % 23;
+
+        hf_tally_add(&held, user, i % 5 == 0 ? -(int64_t)hf_tally_of(&held, user) : (int64_t)(i % 7 + 1));
+        ck_assert_uint_eq(hf_tally_of(&held, hf_tally_top(&held)), hf_tally_largest(&held, UINT64_MAX));
+    }
+    hf_tally_clear(&held);
+}
+END_TEST
+
 TCase *shares_case(void)
 {
     TCase *tc = tcase_create("shares");
 
     tcase_add_test(tc, test_users_take_turns);
+    tcase_add_test(tc, test_a_ranked_tally_knows_its_top);
     return tc;
 }
