@@ -197,15 +197,62 @@ def test_watch(connect, a, b):
     assert error_of(fresh, "HF.WATCH", "k", "FROM", 1).startswith("NOHISTORY")
 
 
+def flood(writer, n):
+    for i in range(n):
+        writer.call("SET", str(i % 2).ljust(60000), 1)
+
+
+def test_the_largest_history_loses_its_oldest_changes():
+    """R858. The flood exceeds both watch-history and the recent feed that a shard keeps for the others."""
+    with Sharded(2, voters=1, extra=["--watch-history", "1mb"]) as c, logins() as connect:
+        owner, (quiet, idle, busy) = c.nodes[1], (new_tenant(c) for _ in range(3))
+        index, writer = connect(owner, idle).call("HF.WATCH", "k"), connect(owner, quiet, ("SET", "k1", 1))
+        writer.call("MSET", *(word for i in range(100) for word in (f"k{i}", 1)))
+        flood(connect(owner, busy), 150)
+        writer.call("DEL", "k2")
+        for node in c.nodes:
+            resumed = connect(node, quiet, ("HF.WATCH", "k", "PREFIX", "FROM", index))
+            assert changed(resumed) == [b"k1"] and len(changed(resumed)) == 100
+            assert resumed.read()[3] == [[b"k2", b"none"]]
+            assert connect(node, idle).call("HF.WATCH", "k", "FROM", index) == index
+            assert error_of(connect(node, busy), "HF.WATCH", "k", "FROM", index).startswith("NOHISTORY")
+
+
+def test_the_root_and_tenants_share_the_history():
+    with Cluster(1, extra=["--watch-history", "1mb"]) as c, logins() as connect:
+        node = c.leader()
+        for small, large in itertools.permutations((None, new_tenant(node))):
+            def resumes(name):
+                return connect(node, name).call("HF.WATCH", "k", "FROM", index) == index
+
+            index = connect(node, small).call("HF.WATCH", "k")
+            connect(node, small, ("SET", "other", 1))
+            flood(connect(node, large), 7)
+            assert resumes(large)
+            flood(connect(node, large), 30)
+            assert resumes(small)
+            assert error_of(connect(node, large), "HF.WATCH", "k", "FROM", index).startswith("NOHISTORY")
+
+
+def test_a_forgotten_history_is_not_taken_for_an_empty_one():
+    """R858. This node has room for the histories of three tenants."""
+    with Cluster(1, extra=["--watch-history", "1kb"]) as c, logins() as connect:
+        first, *others = (connect(c.leader(), new_tenant(c.leader())) for _ in range(4))
+        index = first.call("HF.WATCH", "other")
+        for conn in first, *others:
+            conn.call("SET", "k", 1)
+        assert error_of(first, "HF.WATCH", "k", "FROM", index).startswith("NOHISTORY")
+        assert others[0].call("HF.WATCH", "k", "FROM", index + 1) and changed(others[0]) == [b"k"]
+
+
 @on_each_node
-def test_quiet_watch_outlasts_the_changes_of_a_neighbor(connect, a, b):
-    watcher, writer = connect(a), connect(b)
+def test_quiet_watch_outlasts_the_changes_of_its_tenant(connect, a, b):
+    watcher, writer = connect(a), connect(a)
     index = watcher.call("HF.WATCH", "quiet")
-    for _ in range(150):
-        writer.call("SET", "k" * 60000, 1)
+    flood(writer, 20)
     _, _, reminded, changes = watcher.read()
     assert reminded > index and changes == []
-    connect(a, ("SET", "quiet", 1))
+    writer.call("SET", "quiet", 1)
     assert wait_for("the change", lambda: changed(watcher)) == [b"quiet"]
 
 

@@ -14,6 +14,7 @@
 #ifndef HF_NOTIFY_INTERNAL_H
 #define HF_NOTIFY_INTERNAL_H
 
+#include "base/shares.h"
 #include "base/table.h"
 #include "command/feed.h"
 #include "mesh/follow.h"
@@ -74,11 +75,27 @@ struct hf_notify_node {
     bool lacks_all; /* it needs all counts, not only the changes */
 };
 
+/* The recent key changes of the root or of one realm. */
 struct hf_notify_backlog {
+    struct hf_table_link link;
+    struct hf_list_node in_recent;
+    struct hf_notify_history *history;
+    uint64_t account;
     struct hf_notify_block *first, *last;
-    size_t bytes, bytes_max;
+    size_t bytes;
     uint64_t after;   /* contains all changes after this index */
-    bool has_dropped; /* changes were discarded since the last tick */
+    bool has_dropped; /* changes were discarded; the root's tick clears it */
+};
+
+/* The memory that all backlogs of a node share. */
+struct hf_notify_history {
+    size_t bytes_max;
+    struct hf_tally held;
+    struct hf_table backlogs;
+    struct hf_list recent; /* it owns those of this shard's realms; least recently changed first */
+    size_t n_recent;
+    struct hf_notify_backlog empty; /* stands for the realms of this shard that have none */
+    uint64_t index;                 /* up to which this node's feed has arrived */
 };
 
 struct hf_notify_reports {
@@ -112,10 +129,9 @@ struct hf_notify_shards {
 
 struct hf_notify_realms {
     struct hf_table table;
-    struct hf_list list, touched;     /* the latter have changes or invalidations to send */
-    struct hf_notify_backlog backlog; /* of all realms of this shard. Each change begins with u64 realm */
-    struct hf_buf changes;            /* those of the entry with this index, until it ends */
-    uint64_t index;
+    struct hf_list list, touched; /* the latter have changes or invalidations to send */
+    struct hf_buf changes;        /* consecutive ones of this realm in the entry with this index */
+    uint64_t realm, index;
     size_t tracked_bytes;
 };
 
@@ -124,8 +140,8 @@ struct hf_notify_realm {
     struct hf_list_node in_realms, in_touched, in_holding;
     struct hf_realm_feed feed;
     uint32_t watched_ticks; /* until its changes are no longer kept */
-    uint64_t reminded;      /* the middle of the owner's recent feed at the last tick */
-    bool has_past;          /* `backlog` continues the recent feed of another shard */
+    uint64_t reminded;      /* the watches before this index have had a reminder */
+    bool has_past;          /* `backlog` continues the history of another shard */
     bool is_touched;
 };
 
@@ -146,7 +162,7 @@ struct hf_notify {
         uint64_t n_here;                                /* subscriptions on this node */
         struct hf_gauge *gauges[HF_SUBSCRIPTION_KINDS]; /* topics with subscribers on this node; NULL = not counted */
     } topics;
-    struct hf_notify_backlog backlog;
+    struct hf_notify_backlog backlog; /* of the root, or of a realm of another shard */
     struct {
         struct hf_notify_length {
             uint32_t len, n_topics;
@@ -169,6 +185,7 @@ struct hf_notify {
         bool is_delivering;         /* the current records are those of another shard */
     } relayed;
     struct hf_notify_realms realms;
+    struct hf_notify_history history;
     struct hf_feed_listener listener;
     struct hf_notify_reports reports;
     struct hf_notify_node nodes[HF_NOTIFY_NODES_MAX];
@@ -321,19 +338,33 @@ void hf_notify_watch_note(struct hf_notify *nt, const struct hf_feed_record *r);
 void hf_notify_watch_flush(struct hf_notify *nt);
 void hf_notify_watch_topic_opened(struct hf_notify *nt, const struct hf_notify_topic *t);
 void hf_notify_watch_topic_freed(struct hf_notify *nt, const struct hf_notify_topic *t);
+/* An hf_realm_past, whose data is the root. */
+uint64_t hf_notify_watch_past(void *data, uint64_t realm, uint64_t after, uint64_t until, size_t bytes_max,
+                              struct hf_feed *to);
 /* Sends an empty message to watches whose keys have not changed for long, so that they can resume at a later index. */
 void hf_notify_watch_tick(struct hf_notify *nt);
 /* The same for the watches whose last index is below `middle`. */
 void hf_notify_watch_remind(struct hf_notify *nt, uint64_t middle, uint64_t index);
 
 /* backlog.c */
+/* Frees the backlogs of this shard's realms, which are then complete after this index. */
+void hf_notify_history_restart(struct hf_notify_history *all, uint64_t index);
+/* For a realm of this shard. */
+void hf_notify_history_add(struct hf_notify_history *all, uint64_t realm, uint64_t index, struct hf_slice changes);
+const struct hf_notify_backlog *hf_notify_history_of(const struct hf_notify_history *all, uint64_t realm);
+/* Returns the backlog from which the watches of this instance resume. */
+const struct hf_notify_backlog *hf_notify_backlog_of(const struct hf_notify *nt);
+/* For the root (0), or for the relayed changes of a realm. */
+void hf_notify_backlog_open(struct hf_notify_backlog *h, struct hf_notify_history *all, uint64_t realm);
+void hf_notify_backlog_close(struct hf_notify_backlog *h);
 /* Empties the backlog, which is then complete after this index. */
 void hf_notify_backlog_restart(struct hf_notify_backlog *h, uint64_t index);
 void hf_notify_backlog_free(struct hf_notify_backlog *h);
+/* The changes of one entry may be added in several parts, and are then visited in these. */
 void hf_notify_backlog_add(struct hf_notify_backlog *h, uint64_t index, struct hf_slice changes);
 void hf_notify_backlog_visit(const struct hf_notify_backlog *h, uint64_t after,
                              void (*cb)(void *data, uint64_t index, struct hf_slice changes), void *data);
-/* Returns an index that divides the backlog roughly in half. */
-uint64_t hf_notify_backlog_middle(const struct hf_notify_backlog *h);
+/* Returns the lowest index after which the backlog has at most this much, in whole blocks. */
+uint64_t hf_notify_backlog_newest(const struct hf_notify_backlog *h, size_t bytes);
 
 #endif

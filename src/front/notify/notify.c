@@ -57,7 +57,7 @@ static void on_feed(void *data, struct hf_slice records)
         case HF_FEED_KEY:
             if (is_heard && nt->config.events != 0)
                 hf_notify_publish_events(nt, &r);
-            if (nt->backlog.bytes_max != 0)
+            if (nt->history.bytes_max != 0)
                 hf_notify_watch_note(nt, &r);
             break;
         case HF_FEED_GAP:
@@ -78,6 +78,8 @@ static void on_feed(void *data, struct hf_slice records)
     if (has_realms)
         hf_notify_realms_flush(nt);
     hf_notify_watch_flush(nt);
+    if (index > nt->history.index)
+        nt->history.index = index;
     if (nt->tracking.n_clients != 0)
         hf_notify_tracking_end_feed(nt, index);
 }
@@ -85,7 +87,7 @@ static void on_feed(void *data, struct hf_slice records)
 static unsigned wants_of(const struct hf_notify *nt)
 {
     bool is_heard = nt->topics.n_here != 0, wants_events = is_heard && nt->config.events != 0;
-    bool wants_keys = nt->backlog.bytes_max != 0 || wants_events || nt->tracking.n_clients != 0;
+    bool wants_keys = nt->history.bytes_max != 0 || wants_events || nt->tracking.n_clients != 0;
 
     if (nt->realms.table.n != 0)
         return HF_FEED_KEYS | HF_FEED_MESSAGES;
@@ -119,7 +121,9 @@ struct hf_notify *hf_notify_open(const struct hf_notify_config *config)
     hf_notify_set_shards(nt, false, NULL, 0);
     nt->listener = (struct hf_feed_listener){.data = nt, .on_feed = on_feed, .on_told = hf_notify_census_receive};
     hf_dispatcher_add_listener(config->dispatcher, &nt->listener);
-    nt->backlog.bytes_max = config->backlog_bytes;
+    nt->history = (struct hf_notify_history){.bytes_max = config->backlog_bytes, .held.is_ranked = true};
+    hf_notify_backlog_open(&nt->backlog, &nt->history, 0);
+    hf_mesh_set_past(config->mesh, hf_notify_watch_past, nt);
     if (config->backlog_bytes != 0)
         hf_notify_backlog_restart(&nt->backlog, hf_notify_want_feed(nt));
     hf_notify_realms_restart(nt, nt->backlog.after);
@@ -129,6 +133,7 @@ struct hf_notify *hf_notify_open(const struct hf_notify_config *config)
 void hf_notify_stop(struct hf_notify *nt)
 {
     nt->is_closing = true;
+    hf_mesh_set_past(nt->config.mesh, NULL, NULL);
     hf_notify_realms_stop(nt);
     hf_notify_relayed_update(nt);
 }
@@ -146,7 +151,7 @@ void hf_notify_free_tables(struct hf_notify *nt)
 {
     hf_notify_topics_free(nt);
     hf_notify_tracking_free(nt);
-    hf_notify_backlog_free(&nt->backlog);
+    hf_notify_backlog_close(&nt->backlog);
     hf_buf_free(&nt->watch.changes);
     hf_free(nt->watch.lengths);
     hf_free(nt);

@@ -11,11 +11,8 @@
 
 #include <inttypes.h>
 
-/* The changes of another shard's realm are kept for this many ticks after its last watch, up to this size. */
-#define WATCHED_TICKS         30u
-#define RELAYED_BACKLOG_BYTES (1u << 20)
-/* The backlog of this shard's realms has this fraction of the root's size. */
-#define BACKLOG_DIVISOR 4u
+/* The changes of another shard's realm are kept for this many ticks after its last watch. */
+#define WATCHED_TICKS 30u
 
 static struct hf_notify *owner_of(struct hf_realm_feed *f)
 {
@@ -66,10 +63,12 @@ static void take_record(struct hf_notify *nt, const struct hf_feed_record *r, bo
         hf_notify_watch_note(nt, r);
 }
 
-static void flush_backlog(struct hf_notify_realms *all)
+static void flush_backlog(struct hf_notify *root)
 {
+    struct hf_notify_realms *all = &root->realms;
+
     if (all->changes.len != 0)
-        hf_notify_backlog_add(&all->backlog, all->index, hf_buf_slice(&all->changes));
+        hf_notify_history_add(&root->history, all->realm, all->index, hf_buf_slice(&all->changes));
     if (all->changes.cap > HF_NOTIFY_CHANGES_KEPT_BYTES)
         hf_buf_free(&all->changes);
     all->changes.len = 0;
@@ -80,11 +79,11 @@ void hf_notify_realms_note(struct hf_notify *root, const struct hf_feed_record *
     struct hf_notify_realms *all = &root->realms;
     struct hf_notify *nt = find(root, r->realm);
 
-    if (r->kind == HF_FEED_KEY && all->backlog.bytes_max != 0) {
-        if (r->index != all->index)
-            flush_backlog(all);
+    if (r->kind == HF_FEED_KEY && root->history.bytes_max != 0) {
+        if (r->index != all->index || r->realm != all->realm)
+            flush_backlog(root);
         all->index = r->index;
-        hf_buf_put_u64(&all->changes, r->realm);
+        all->realm = r->realm;
         hf_notify_change_put(&all->changes, &r->change);
     }
     if (nt != NULL && !hf_notify_is_relayed(nt))
@@ -95,7 +94,7 @@ void hf_notify_realms_flush(struct hf_notify *root)
 {
     struct hf_notify *nt;
 
-    flush_backlog(&root->realms);
+    flush_backlog(root);
     while ((nt = HF_LIST_FIRST(struct hf_notify, &root->realms.touched, realm.in_touched)) != NULL) {
         hf_list_remove(&root->realms.touched, &nt->realm.in_touched);
         nt->realm.is_touched = false;
@@ -147,8 +146,7 @@ static void restart(struct hf_notify *nt, uint64_t index)
 void hf_notify_realms_restart(struct hf_notify *root, uint64_t index)
 {
     hf_notify_realms_flush(root);
-    root->realms.backlog.bytes_max = (root->backlog.bytes_max + BACKLOG_DIVISOR - 1) / BACKLOG_DIVISOR;
-    hf_notify_backlog_restart(&root->realms.backlog, index);
+    hf_notify_history_restart(&root->history, index);
     HF_LIST_EACH (struct hf_notify, nt, &root->realms.list, realm.in_realms) {
         if (hf_notify_is_relayed(nt))
             continue;
@@ -231,7 +229,7 @@ void hf_notify_realm_prepare_watch(struct hf_notify_conn *c)
 {
     struct hf_notify *nt = hf_notify_join(c);
 
-    if (nt->root->backlog.bytes_max == 0)
+    if (nt->root->history.bytes_max == 0)
         return;
     nt->realm.watched_ticks = WATCHED_TICKS;
     hf_notify_realm_update(nt);
@@ -251,7 +249,7 @@ static struct hf_notify *open_realm(struct hf_notify *root, uint64_t realm)
     nt->root = root;
     nt->config = root->config;
     nt->config.seed = hf_prng_next(&root->reports.prng);
-    nt->backlog.bytes_max = RELAYED_BACKLOG_BYTES;
+    hf_notify_backlog_open(&nt->backlog, &root->history, realm);
     nt->held.confirmed = root->reports.change;
     memcpy(nt->topics.gauges, root->topics.gauges, sizeof nt->topics.gauges);
     hf_notify_tracking_open(nt);
@@ -286,29 +284,32 @@ struct hf_notify *hf_notify_join(struct hf_notify_conn *c)
     return c->nt;
 }
 
+/* Keeps the watches within what remains here, and what the owner would send to any other node. */
+static void remind(struct hf_notify *nt)
+{
+    const struct hf_notify_backlog *h = hf_notify_backlog_of(nt);
+    uint64_t kept = h->has_dropped && h->bytes < HF_REALM_PAST_BYTES ? h->bytes : HF_REALM_PAST_BYTES;
+    uint64_t middle = hf_notify_backlog_newest(h, kept / 2), index = nt->root->realms.index, owners = 0;
+
+    if (hf_notify_is_relayed(nt))
+        index = hf_realm_feed_position(&nt->realm.feed, &owners);
+    middle = owners > middle ? owners : middle;
+    if (index < middle || middle == nt->realm.reminded)
+        return;
+    hf_notify_watch_remind(nt, middle, index);
+    nt->realm.reminded = middle;
+}
+
 static void tick(struct hf_notify *nt)
 {
-    const struct hf_notify_realms *all = &nt->root->realms;
-    uint64_t middle, index;
-
     if (nt->watch.n_topics != 0)
         nt->realm.watched_ticks = WATCHED_TICKS;
     else if (nt->realm.watched_ticks != 0 && --nt->realm.watched_ticks == 0)
         forget_past(nt);
     hf_realm_feed_want(&nt->realm.feed, wants_of(nt));
     hf_notify_tracking_tick(nt);
-    if (nt->watch.n_topics == 0)
-        return;
-    if (!hf_notify_is_relayed(nt)) {
-        if (all->backlog.has_dropped)
-            hf_notify_watch_remind(nt, hf_notify_backlog_middle(&all->backlog), all->index);
-        return;
-    }
-    index = hf_realm_feed_position(&nt->realm.feed, &middle);
-    if (index != 0 && (nt->backlog.has_dropped || middle != nt->realm.reminded))
-        hf_notify_watch_remind(nt, nt->backlog.has_dropped ? index : middle, index);
-    nt->realm.reminded = middle;
-    nt->backlog.has_dropped = false;
+    if (nt->watch.n_topics != 0)
+        remind(nt);
 }
 
 void hf_notify_realms_tick(struct hf_notify *root)
@@ -321,7 +322,6 @@ void hf_notify_realms_tick(struct hf_notify *root)
         if (hf_list_is_empty(&nt->conns) && nt->topics.table.n == 0 && !nt->realm.has_past)
             close_realm(nt);
     }
-    root->realms.backlog.has_dropped = false;
     (void)hf_notify_want_feed(root);
 }
 
@@ -338,6 +338,6 @@ void hf_notify_realms_free(struct hf_notify *root)
     HF_LIST_EACH_SAFE (struct hf_notify, nt, &root->realms.list, realm.in_realms)
         close_realm(nt);
     hf_table_free(&root->realms.table);
-    hf_notify_backlog_free(&root->realms.backlog);
+    hf_notify_history_restart(&root->history, 0);
     hf_buf_free(&root->realms.changes);
 }

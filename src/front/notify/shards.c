@@ -55,7 +55,7 @@ const char *hf_notify_watch_refusal(const struct hf_notify_conn *c, const struct
 {
     const struct hf_notify_shards *s = &c->nt->shards;
 
-    if (c->nt != c->nt->root && c->nt->root->backlog.bytes_max != 0 &&
+    if (c->nt != c->nt->root && c->nt->root->history.bytes_max != 0 &&
         (!c->nt->realm.feed.is_served || (hf_notify_is_relayed(c->nt) && !c->nt->realm.has_past)))
         return "TRYAGAIN the shard of this tenant is changing; the watch has not begun";
     if (!s->is_sharded)

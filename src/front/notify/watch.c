@@ -8,6 +8,7 @@
 #include "command/args.h"
 
 #include "base/mem.h"
+#include "command/feed_past.h"
 #include "command/subscription.h"
 #include "local/pubsub.h"
 
@@ -121,47 +122,84 @@ static bool is_about(const struct hf_notify_topic *t, const struct changed *c)
 
 /* ---- what has happened before ---------------------------------------------------------------------- */
 
-static const struct hf_notify_backlog *backlog_of(const struct hf_notify *nt)
-{
-    return nt == nt->root || hf_notify_is_relayed(nt) ? &nt->backlog : &nt->root->realms.backlog;
-}
-
 struct catching_up {
-    uint64_t realm; /* 0 unless the backlog has several */
+    uint64_t index;
     struct hf_notify_subscription *to;
     struct hf_notify_message message;
 };
 
-static void send_past(void *data, uint64_t index, struct hf_slice changes)
+static void send_past(struct catching_up *u)
+{
+    if (u->message.n == 0)
+        return;
+    hf_reply_end(&u->message.push, u->message.mark, u->message.n);
+    send(&u->message, u->to, u->index);
+    u->message.n = 0;
+    u->message.push.buf.len = 0;
+}
+
+static void collect_past(void *data, uint64_t index, struct hf_slice changes)
 {
     struct catching_up *u = data;
     struct hf_reader in = hf_reader(changes);
 
-    u->message.n = 0;
-    u->message.push.buf.len = 0;
+    if (index != u->index)
+        send_past(u);
+    u->index = index;
     while (hf_reader_left(&in) != 0) {
-        uint64_t realm = u->realm != 0 ? hf_read_u64(&in) : 0;
         struct changed c = read_changed(&in);
 
-        if (realm != u->realm || !is_about(u->to->topic, &c))
+        if (!is_about(u->to->topic, &c))
             continue;
         if (u->message.n == 0)
             begin(&u->message, u->to->topic, index);
         put(&u->message, &c);
     }
-    if (u->message.n == 0)
-        return;
-    hf_reply_end(&u->message.push, u->message.mark, u->message.n);
-    send(&u->message, u->to, index);
 }
 
 void hf_notify_watch_begin(struct hf_notify_subscription *s)
 {
-    const struct hf_notify *nt = s->conn->nt;
-    struct catching_up u = {.realm = hf_notify_is_relayed(nt) ? 0 : nt->realm.feed.realm, .to = s};
+    struct catching_up u = {.to = s};
 
-    hf_notify_backlog_visit(backlog_of(nt), s->after, send_past, &u);
+    hf_notify_backlog_visit(hf_notify_backlog_of(s->conn->nt), s->after, collect_past, &u);
+    send_past(&u);
     hf_reply_free(&u.message.push);
+}
+
+struct relaying {
+    uint64_t realm, until;
+    struct hf_feed *to;
+};
+
+static void relay_past(void *data, uint64_t index, struct hf_slice changes)
+{
+    const struct relaying *r = data;
+    struct hf_reader in = hf_reader(changes);
+
+    r->to->index = index;
+    while (index <= r->until && hf_reader_left(&in) != 0) {
+        struct changed c = read_changed(&in);
+
+        hf_feed_past_change(r->to, &(struct hf_change){.key = c.key,
+                                                       .realm = r->realm,
+                                                       .database = c.database,
+                                                       .is_all = c.is_all,
+                                                       .after = (enum hf_type)c.type});
+    }
+}
+
+uint64_t hf_notify_watch_past(void *data, uint64_t realm, uint64_t after, uint64_t until, size_t bytes_max,
+                              struct hf_feed *to)
+{
+    const struct hf_notify *root = data;
+    const struct hf_notify_backlog *h = hf_notify_history_of(&root->history, realm);
+    uint64_t oldest = hf_min_u64(hf_notify_backlog_newest(h, bytes_max), until);
+
+    if (until > root->history.index || root->history.bytes_max == 0)
+        oldest = until;
+    after = after > oldest ? after : oldest;
+    hf_notify_backlog_visit(h, after, relay_past, &(struct relaying){realm, until, to});
+    return after;
 }
 
 /* ---- what happens now ------------------------------------------------------------------------------ */
@@ -293,7 +331,7 @@ void hf_notify_watch_remind(struct hf_notify *nt, uint64_t middle, uint64_t inde
 void hf_notify_watch_tick(struct hf_notify *nt)
 {
     if (nt->backlog.has_dropped && nt->watch.n_topics != 0)
-        hf_notify_watch_remind(nt, hf_notify_backlog_middle(&nt->backlog), nt->watch.index);
+        hf_notify_watch_remind(nt, hf_notify_backlog_newest(&nt->backlog, nt->backlog.bytes / 2), nt->watch.index);
     nt->backlog.has_dropped = false;
 }
 
@@ -336,7 +374,7 @@ struct hf_notify_subscription *hf_notify_watch_open(struct hf_notify_conn *c, co
 
     if (!read_index(hf_buf_slice(&reply->buf), &from))
         return NULL;
-    if (refusal == NULL && nt->root->backlog.bytes_max != 0 && from >= backlog_of(nt)->after)
+    if (refusal == NULL && nt->root->history.bytes_max != 0 && from >= hf_notify_backlog_of(nt)->after)
         s = open_watch(c, words);
     if (s != NULL) {
         s->after = from;
@@ -345,13 +383,13 @@ struct hf_notify_subscription *hf_notify_watch_open(struct hf_notify_conn *c, co
     reply->buf.len = 0;
     if (refusal != NULL)
         hf_reply_error(reply, refusal);
-    else if (nt->root->backlog.bytes_max == 0)
+    else if (nt->root->history.bytes_max == 0)
         hf_reply_error(reply, "ERR this node does not watch keys: its setting watch-history is 0");
-    else if (from < backlog_of(nt)->after)
+    else if (from < hf_notify_backlog_of(nt)->after)
         hf_reply_errorf(reply,
                         "NOHISTORY this node no longer has the changes before index %" PRIu64
                         ": try another node, or read the keys again (HF.WATCH with LIST)",
-                        backlog_of(nt)->after);
+                        hf_notify_backlog_of(nt)->after);
     else
         hf_reply_too_many_subscriptions(reply, c->client);
     return NULL;

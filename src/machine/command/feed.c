@@ -3,6 +3,7 @@
 #include "command/feed.h"
 
 #include "base/util.h"
+#include "command/feed_past.h"
 
 enum {
     FLAG_ALL = 1,
@@ -88,6 +89,11 @@ static void put_change(void *data, const struct hf_change *c)
         hf_buf_put_u64(to, w->f->origin);
     if (c->ended_lease != 0)
         hf_buf_put_u64(to, c->ended_lease);
+}
+
+void hf_feed_past_change(struct hf_feed *f, const struct hf_change *c)
+{
+    put_change(&(struct writing){.f = f}, c);
 }
 
 void hf_feed_changes(struct hf_feed *f, struct hf_store *s, uint16_t op, struct hf_slice payload)

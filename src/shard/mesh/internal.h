@@ -212,6 +212,8 @@ struct hf_mesh {
     struct relay relay;
     struct recent_feed feed;
     struct following following;
+    hf_realm_past *past;
+    void *past_data;
 };
 
 static inline uint64_t hf_mesh_now(const struct hf_mesh *m)

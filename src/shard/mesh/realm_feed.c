@@ -1,11 +1,14 @@
 /* realm_feed.c: the realms that each guest follows, and their section in the messages of feed.c. */
 #include "base/mem.h"
+#include "base/util.h"
 #include "command/realm.h"
 #include "mesh/internal.h"
 
 /* While a link has more than the first amount queued, each realm may add only the second. */
 #define CONGESTED_BYTES  (QUEUED_BYTES_MAX / 2)
 #define EXCESS_BYTES_MAX (1u << 20)
+/* The past of a realm may use this fraction of the link's room, as history. Its items are up to 8 times as large. */
+#define PAST_DIVISOR (QUEUED_BYTES_MAX / HF_REALM_PAST_BYTES)
 
 struct guest_realm {
     struct hf_table_link link;
@@ -139,42 +142,44 @@ void hf_guest_realms_select(const struct contact *guest, struct hf_slice records
     }
 }
 
-/* Appends the requested key changes up to this index. Those before a gap would congest the link again. */
-static void put_past(const struct guest_realms *all, struct hf_slice records, uint64_t until, struct hf_buf *out)
+void hf_mesh_set_past(struct hf_mesh *m, hf_realm_past *past, void *data)
 {
-    struct hf_reader in = hf_reader(records);
+    m->past = past;
+    m->past_data = data;
+}
+
+/* Appends the realm's key changes up to this index. Those before a gap would congest the link again. */
+static void put_past(const struct hf_mesh *m, const struct guest_realm *g, uint64_t until, size_t queued,
+                     struct hf_buf *out)
+{
+    size_t room = QUEUED_BYTES_MAX - hf_min_u64(queued + out->len, QUEUED_BYTES_MAX);
+    struct hf_feed past = {.wants = HF_FEED_KEYS};
+    uint64_t index = 0, after = until;
     struct hf_feed_record r;
-    uint64_t index = 0;
+    struct hf_reader in;
 
-    for (const uint8_t *from = in.p; hf_feed_next(&in, &index, &r) && r.index <= until; from = in.p) {
-        const struct guest_realm *g = r.realm != 0 && r.kind == HF_FEED_KEY ? find(all, r.realm) : NULL;
-
-        if (g != NULL && (g->wants & REALM_PAST) && r.index > g->omitted_index)
-            put_item(out, ITEM_PAST_RECORD, r.realm, r.index, hf_slice(from, (size_t)(in.p - from)));
-    }
+    if (m->past != NULL)
+        after = m->past(m->past_data, g->realm, g->omitted_index, until, room / PAST_DIVISOR, &past);
+    put_item(out, ITEM_PAST, g->realm, after, hf_slice(NULL, 0));
+    in = hf_reader(hf_buf_slice(&past.records));
+    for (const uint8_t *from = in.p; hf_feed_next(&in, &index, &r); from = in.p)
+        put_item(out, ITEM_PAST_RECORD, g->realm, r.index, hf_slice(from, (size_t)(in.p - from)));
+    hf_buf_free(&past.records);
 }
 
 void hf_guest_realms_begin(const struct hf_mesh *m, struct contact *guest, uint64_t after, struct hf_buf *out)
 {
-    const struct recent_feed *f = &m->feed;
-    bool has_past = f->halves[0].after <= after && after <= f->index, wants_past = false;
-    uint64_t oldest = has_past ? f->halves[0].after : after;
-
     guest->realms.section++;
     guest->realms.queued = hf_link_queued(guest->link);
     if (guest->realms.queued <= CONGESTED_BYTES)
         guest->realms.calm = guest->realms.section;
-    hf_buf_put_u64(out, f->halves[1].after);
+    hf_buf_put_u64(out, m->feed.halves[1].after);
     HF_LIST_EACH (const struct guest_realm, g, &guest->realms.due, in_due) {
         struct realm_status status = hf_realm_status(m, g->realm);
 
         put_item(out, status.is_served ? ITEM_SERVED : ITEM_UNSERVED, g->realm, g->number,
                  hf_slice(status.heir, status.heir != NULL ? sizeof m->map->shards[0].incarnation : 0));
-        if (!(g->wants & REALM_PAST))
-            continue;
-        put_item(out, ITEM_PAST, g->realm, g->omitted_index > oldest ? g->omitted_index : oldest, hf_slice(NULL, 0));
-        wants_past = true;
+        if (g->wants & REALM_PAST)
+            put_past(m, g, after, guest->realms.queued, out);
     }
-    for (size_t i = 0; i < 2 && wants_past && has_past; i++)
-        put_past(&guest->realms, hf_buf_slice(&f->halves[i].records), after, out);
 }

@@ -10,6 +10,8 @@
 
 /* A client's reply waits for the owner at most this long. */
 #define HF_REALM_HOLD_MS 3000u
+/* The most history of one realm that its owner sends to another node. */
+#define HF_REALM_PAST_BYTES (1u << 20)
 
 struct hf_realm_feed;
 
@@ -50,6 +52,13 @@ static inline uint64_t hf_realm_feed_hash(uint64_t realm)
     return realm ^ (realm >> 14);
 }
 
+/* Appends a realm's key changes in this shard, up to the entry `until`, to the feed. It takes the newest ones from at
+ * most bytes_max of history, and none up to `after`. Returns the index after which they are complete. */
+typedef uint64_t hf_realm_past(void *data, uint64_t realm, uint64_t after, uint64_t until, size_t bytes_max,
+                               struct hf_feed *to);
+/* Sets the source of the replies to hf_realm_feed_ask_past of other nodes. NULL = none. */
+void hf_mesh_set_past(struct hf_mesh *m, hf_realm_past *past, void *data);
+
 /* A realm has at most one feed. All must be closed before the mesh is stopped. */
 void hf_realm_feed_open(struct hf_mesh *m, struct hf_realm_feed *f, uint64_t realm,
                         const struct hf_realm_feed_events *events);
@@ -60,8 +69,8 @@ void hf_realm_feed_ask_past(struct hf_realm_feed *f);
 /* Reports whether the owner has yet to confirm what is wanted. After HF_REALM_HOLD_MS it returns false, and the
  * confirmation will report a gap. */
 bool hf_realm_feed_is_awaited(struct hf_realm_feed *f);
-/* Returns the index up to which the feed of another shard has arrived, or 0. That shard will next discard the changes
- * up to *middle. */
+/* Returns the index up to which the feed of another shard has arrived, or 0. If that shard has release 0.5.0, it
+ * will next discard the changes up to *middle. */
 uint64_t hf_realm_feed_position(const struct hf_realm_feed *f, uint64_t *middle);
 
 #endif

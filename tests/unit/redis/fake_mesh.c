@@ -8,6 +8,11 @@ void hf_realm_feed_open(struct hf_mesh *m, struct hf_realm_feed *f, uint64_t rea
     *f = (struct hf_realm_feed){.realm = realm, .is_served = true, .m = m, .events = events};
 }
 
+void hf_mesh_set_past(struct hf_mesh *m, hf_realm_past *past, void *data)
+{
+    (void)m, (void)past, (void)data;
+}
+
 void hf_realm_feed_close(struct hf_realm_feed *f)
 {
     (void)f;
