@@ -8,6 +8,7 @@ import random
 import subprocess
 import tempfile
 
+import tenants
 import tiers
 from clusters import ShimCluster
 from fetch_sessions import BAD_EPOCH, MIB, NOT_FOUND, Session, from_start, offsets_in
@@ -17,6 +18,7 @@ from kafka_wire import FETCH, Kafka
 from operations import SMALL
 from relay import Relays
 from releases import old_server
+from tenants import password_of
 
 OUT_OF_RANGE, NO_TOPIC, NOT_LEADER, DENIED = 1, 3, 6, 29
 FOREVER_MS = 3600000
@@ -223,6 +225,40 @@ def test_memory_is_limited():
         idle.kafka.close()
         wait_sessions(node, 0)
         assert node.counter("kafka_fetch_session_bytes") == 0
+
+
+def test_the_largest_account_pays():
+    """R859. An account is a tenant with all of its users, or a user outside tenants."""
+    with Cluster(1, extra=["--kafka-fetch-session-memory", "128kb"]).with_kafka() as c:
+        node = c.leader()
+        create(node, "t", 100)
+        node.call("ACL", "SETUSER", "alone", "on", ">" + password_of("alone"), "~*", "+@all")
+        for name in "busy", "quiet":
+            tenants.create(node, name)
+            create(tenants.login(node, name), "t", 100)
+
+        def opened(name, n, **options):
+            session = Session(Login(node, "PLAIN").enter(name, password_of(name)), from_start("t", n), **options)
+            assert session.poll() == {}
+            return session
+
+        early, busy = opened("quiet", 1), [opened("busy", 100)]
+        while busy[-1].id != 0:
+            busy.append(opened("busy", 100))
+        while busy[-1].sent != from_start("t", 1) or busy[-1].id != 0:  # leaves no room at all
+            busy.append(opened("busy", max(1, len(busy[-1].sent) // (1 if busy[-1].id else 2))))
+        busy = [session for session in busy if session.id != 0]
+        for session in busy:
+            session.send(wait_ms=FOREVER_MS)
+        wait_blocked(node, len(busy))
+        late = [opened("quiet", 50), opened("alone", 50)]
+        assert all(session.id != 0 for session in late)
+        assert busy[0].receive() == {} and busy[0].fetch() == {} and busy[0].error == NOT_FOUND
+        assert busy[0].poll() == {} and busy[0].id == 0
+        hidden = opened("alone", 40, is_full=True)
+        with reading(node, 0):
+            assert all(session.poll() == {} for session in (early, hidden, *late))
+        wait_for("the end of evicted sessions", lambda: node.counter("kafka_fetch_session_bytes") <= 128 << 10)
 
 
 class Compared:

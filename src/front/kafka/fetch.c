@@ -426,6 +426,8 @@ static uint64_t ms_left(const struct hf_kafka_call *call)
     const struct fetch *f = call->data;
     uint64_t now_ms = call->session->env->boot_ms(call->session->env);
 
+    if (f->session->is_evicted)
+        return 0;
     return request->bytes_min > 0 && f->session->partitions.n != 0 && f->deadline_ms > now_ms ? f->deadline_ms - now_ms
                                                                                               : 0;
 }

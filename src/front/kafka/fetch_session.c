@@ -1,8 +1,10 @@
 /* fetch_session.c: see fetch_session.h. */
 #include "kafka/fetch_session.h"
 
+#include "acl/tenants.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/shares.h"
 #include "command/feed.h"
 #include "command/stored_map.h"
 #include "kafka/internal.h"
@@ -11,8 +13,10 @@
 #include <stdlib.h>
 
 #define CONNECTION_SESSIONS_MAX 8u
-/* A new session does not displace one that was used within this time, or consumers would evict each other in turns. */
-#define PROTECTED_MS 5000u
+/* A new session displaces one that was used within this time only if that account is larger by this fraction, or
+ * consumers would evict each other in turns. */
+#define PROTECTED_MS   5000u
+#define MARGIN_DIVISOR 8u
 /* For each partition: the headers of two allocations, and a bucket of the table of watches. */
 #define OVERHEAD_BYTES 48u
 
@@ -26,12 +30,19 @@ struct hf_fetch_watch {
     uint8_t topic[];
 };
 
+/* The sessions of a tenant, or of a user outside tenants. The hash is its number. */
+struct hf_fetch_account {
+    struct hf_table_link link;
+    struct hf_list unused, used; /* each with the longest in that state first */
+};
+
 struct hf_fetch_sessions {
     struct hf_kafka *kafka;
     struct hf_feed_listener listener;
     struct hf_table watches;
-    struct hf_list unused; /* least recently used first */
-    uint64_t bytes;
+    struct hf_table accounts;
+    struct hf_tally held;
+    uint64_t bytes; /* including the evicted sessions that calls still use */
     int32_t last_id;
     struct hf_gauge *n_sessions, *bytes_gauge;
     struct hf_counter *evicted, *refused, *partitions_read;
@@ -56,10 +67,36 @@ uint64_t hf_fetch_partition_bytes(struct hf_slice topic)
     return sizeof(struct hf_fetch_partition) + sizeof(struct hf_fetch_watch) + topic.len + OVERHEAD_BYTES;
 }
 
-static void account(struct hf_fetch_sessions *all, int64_t bytes)
+static void account(struct hf_fetch_session *s, int64_t bytes)
 {
-    all->bytes += (uint64_t)bytes;
-    hf_gauge_set(all->bytes_gauge, (int64_t)all->bytes);
+    s->bytes += (uint64_t)bytes;
+    s->all->bytes += (uint64_t)bytes;
+    if (s->account != NULL)
+        hf_tally_add(&s->all->held, s->account->link.hash, bytes);
+    hf_gauge_set(s->all->bytes_gauge, (int64_t)s->all->bytes);
+}
+
+static void join_account(struct hf_fetch_session *s, uint64_t number)
+{
+    s->account = hf_table_find(&s->all->accounts, number);
+    if (s->account == NULL) {
+        s->account = hf_calloc(1, sizeof *s->account);
+        hf_table_add(&s->all->accounts, &s->account->link, number);
+    }
+    hf_list_append(&s->account->unused, &s->in_account);
+}
+
+static void leave_account(struct hf_fetch_session *s)
+{
+    struct hf_fetch_account *a = s->account;
+
+    hf_tally_add(&s->all->held, a->link.hash, -(int64_t)s->bytes);
+    hf_list_remove(s->call != NULL ? &a->used : &a->unused, &s->in_account);
+    s->account = NULL;
+    if (hf_list_is_empty(&a->used) && hf_list_is_empty(&a->unused)) {
+        hf_table_remove(&s->all->accounts, &a->link);
+        hf_free(a);
+    }
 }
 
 /* The buckets remain when partitions are forgotten. */
@@ -68,24 +105,76 @@ static int64_t bucket_bytes(const struct hf_fetch_session *s)
     return (int64_t)(s->partitions.cap * sizeof(struct hf_table_link *));
 }
 
-/* Evicts sessions that have been unused for this long, until the rest fit. */
-static bool shrink_to(struct hf_fetch_sessions *all, uint64_t bytes, uint64_t unused_ms)
+/* Returns the session that the account gives up first, or NULL. */
+static struct hf_fetch_session *first_of(const struct hf_fetch_sessions *all, uint64_t number)
 {
-    HF_LIST_EACH_SAFE (struct hf_fetch_session, s, &all->unused, in_unused) {
-        if (all->bytes <= bytes || now_ms(all) - s->used_ms < unused_ms)
-            break;
-        hf_counter_add(all->evicted, 1);
-        hf_fetch_session_close(s);
-    }
-    return all->bytes <= bytes;
+    const struct hf_fetch_account *a = hf_table_find(&all->accounts, number);
+
+    if (a == NULL)
+        return NULL;
+    return HF_LIST_FIRST(struct hf_fetch_session, hf_list_is_empty(&a->unused) ? &a->used : &a->unused, in_account);
 }
 
-/* Hidden sessions save less, so they leave half of the memory to the others. */
-static bool make_room(struct hf_fetch_sessions *all, bool is_hidden, uint64_t bytes)
+static bool is_idle(const struct hf_fetch_session *s)
 {
-    uint64_t limit = all->kafka->config.fetch_session_bytes_max / (is_hidden ? 2 : 1);
+    return s != NULL && s->call == NULL && now_ms(s->all) - s->used_ms >= PROTECTED_MS;
+}
 
-    if (bytes <= limit && shrink_to(all, limit - bytes, PROTECTED_MS))
+/* A fetch may wait for minutes, so a session in use is not exempt. Its fetch returns early. */
+static void evict(struct hf_fetch_session *s)
+{
+    hf_counter_add(s->all->evicted, 1);
+    if (s->call == NULL) {
+        hf_fetch_session_close(s);
+        return;
+    }
+    leave_account(s);
+    s->is_evicted = true;
+    hf_kafka_wake(s->call);
+}
+
+/* The limit may have been lowered, and buckets are not reserved. Only `own` is evicted while it is in use. */
+static void enforce_limit(struct hf_fetch_sessions *all, struct hf_fetch_session *own)
+{
+    while (all->held.total > all->kafka->config.fetch_session_bytes_max) {
+        struct hf_fetch_session *s = first_of(all, hf_tally_top(&all->held));
+
+        if (s->call != NULL && (own == NULL || own->account != s->account))
+            return;
+        evict(s->call != NULL ? own : s);
+    }
+}
+
+/* Returns false if the account must do without. Hidden sessions save less, so they leave half of the memory to the
+ * others, unless a larger account uses it. */
+static bool displace(struct hf_fetch_sessions *all, uint64_t number, bool is_hidden, uint64_t bytes)
+{
+    uint64_t limit = all->kafka->config.fetch_session_bytes_max, low = limit / (is_hidden ? 2 : 1);
+
+    while (bytes <= low && all->held.total + bytes > low) {
+        uint64_t top = hf_tally_top(&all->held), held = hf_tally_of(&all->held, top);
+        uint64_t wanted = hf_tally_of(&all->held, number) + bytes;
+        struct hf_fetch_session *victim = first_of(all, top);
+
+        if (held > wanted + wanted / MARGIN_DIVISOR) {
+            if (all->held.total + bytes <= limit)
+                break;
+        } else if (held < wanted || !is_idle(victim)) {
+            victim = first_of(all, number);
+            if (!is_idle(victim))
+                return false;
+        }
+        evict(victim);
+    }
+    return bytes <= low;
+}
+
+/* Evicted sessions may exceed the limit by half until their fetches have returned. */
+static bool make_room(struct hf_fetch_sessions *all, uint64_t number, bool is_hidden, uint64_t bytes)
+{
+    uint64_t limit = all->kafka->config.fetch_session_bytes_max;
+
+    if (displace(all, number, is_hidden, bytes) && all->bytes + bytes <= limit + limit / 2)
         return true;
     hf_counter_add(all->refused, limit != 0);
     return false;
@@ -158,7 +247,7 @@ static struct hf_fetch_partition *add_partition(struct hf_fetch_session *s, stru
     hf_list_append(&w->partitions, &p->in_watch);
     hf_table_add(&s->partitions, &p->link, hash);
     set_pending(p, true);
-    account(s->all, (int64_t)hf_fetch_partition_bytes(topic) + bucket_bytes(s) - before);
+    account(s, (int64_t)hf_fetch_partition_bytes(topic) + bucket_bytes(s) - before);
     return p;
 }
 
@@ -167,7 +256,7 @@ static void remove_partition(struct hf_fetch_partition *p)
     struct hf_fetch_session *s = p->session;
     struct hf_fetch_watch *w = p->watch;
 
-    account(s->all, -(int64_t)hf_fetch_partition_bytes(p->topic));
+    account(s, -(int64_t)hf_fetch_partition_bytes(p->topic));
     set_pending(p, false);
     hf_table_remove(&s->partitions, &p->link);
     hf_list_remove(&w->partitions, &p->in_watch);
@@ -194,7 +283,8 @@ struct hf_fetch_partition *hf_fetch_session_put(struct hf_fetch_session *s, stru
     hash = hash_of(s->all, s->conn->session.realm, topic, index);
     p = find_partition(s, topic, index, hash);
     if (p == NULL) {
-        if (s->partitions.n == HF_PARTITIONS_MAX || !make_room(s->all, s->id == 0, hf_fetch_partition_bytes(topic)))
+        if (s->partitions.n == HF_PARTITIONS_MAX ||
+            !make_room(s->all, s->account->link.hash, s->id == 0, hf_fetch_partition_bytes(topic)))
             return NULL;
         p = add_partition(s, topic, index, hash);
     }
@@ -379,10 +469,11 @@ struct hf_fetch_session *hf_fetch_session_open(struct hf_kafka_call *call, bool 
 {
     struct hf_kafka_conn *conn = conn_of(call);
     struct hf_fetch_sessions *all = conn->kafka->fetch_sessions;
+    uint64_t number = hf_tenants_account(conn->session.login.user);
     struct hf_fetch_session *s;
 
     limit_connection(conn);
-    if (!make_room(all, is_hidden, sizeof *s + bytes))
+    if (!make_room(all, number, is_hidden, sizeof *s + bytes))
         return NULL;
     s = hf_calloc(1, sizeof *s);
     s->id = is_hidden ? 0 : new_id(all, call);
@@ -390,8 +481,8 @@ struct hf_fetch_session *hf_fetch_session_open(struct hf_kafka_call *call, bool 
     s->conn = conn;
     s->used_ms = now_ms(all);
     hf_list_append(&conn->fetch_sessions, &s->in_conn);
-    hf_list_append(&all->unused, &s->in_unused);
-    account(all, sizeof *s);
+    join_account(s, number);
+    account(s, sizeof *s);
     hf_gauge_add(all->n_sessions, 1);
     return s;
 }
@@ -400,11 +491,11 @@ void hf_fetch_session_close(struct hf_fetch_session *s)
 {
     struct hf_fetch_sessions *all = s->all;
 
+    if (s->account != NULL)
+        leave_account(s);
     hf_fetch_session_forget_before(s, UINT64_MAX);
-    account(all, -(int64_t)sizeof *s - bucket_bytes(s));
+    account(s, -(int64_t)sizeof *s - bucket_bytes(s));
     hf_table_free(&s->partitions);
-    if (s->call == NULL)
-        hf_list_remove(&all->unused, &s->in_unused);
     hf_list_remove(&s->conn->fetch_sessions, &s->in_conn);
     hf_gauge_add(all->n_sessions, -1);
     hf_free(s);
@@ -412,26 +503,28 @@ void hf_fetch_session_close(struct hf_fetch_session *s)
 
 bool hf_fetch_session_use(struct hf_fetch_session *s, struct hf_kafka_call *call, bool is_committed)
 {
-    struct hf_fetch_sessions *all = s->all;
-
     HF_ASSERT(s->call == NULL);
     s->call = call;
-    hf_list_remove(&all->unused, &s->in_unused);
+    hf_list_remove(&s->account->unused, &s->in_account);
+    hf_list_append(&s->account->used, &s->in_account);
     if (s->is_committed != is_committed)
         hf_fetch_session_invalidate(s);
     s->is_committed = is_committed;
     s->epoch = hf_fetch_session_next(s->epoch);
-    if (shrink_to(all, all->kafka->config.fetch_session_bytes_max, 0))
-        return true;
-    hf_counter_add(all->evicted, 1);
-    return false;
+    enforce_limit(s->all, s);
+    return !s->is_evicted;
 }
 
 void hf_fetch_session_release(struct hf_fetch_session *s)
 {
+    if (s->is_evicted) {
+        hf_fetch_session_close(s);
+        return;
+    }
     s->call = NULL;
     s->used_ms = now_ms(s->all);
-    hf_list_append(&s->all->unused, &s->in_unused);
+    hf_list_remove(&s->account->used, &s->in_account);
+    hf_list_append(&s->account->unused, &s->in_account);
 }
 
 /* ---- the front ------------------------------------------------------------------------------------ */
@@ -444,7 +537,7 @@ void hf_fetch_sessions_leave(struct hf_kafka_conn *conn)
 
 void hf_fetch_sessions_tick(struct hf_fetch_sessions *all)
 {
-    (void)shrink_to(all, all->kafka->config.fetch_session_bytes_max, 0);
+    enforce_limit(all, NULL);
 }
 
 struct hf_fetch_sessions *hf_fetch_sessions_open(struct hf_kafka *kafka)
@@ -453,6 +546,7 @@ struct hf_fetch_sessions *hf_fetch_sessions_open(struct hf_kafka *kafka)
     struct hf_stats *st = kafka->common.stats;
 
     all->kafka = kafka;
+    all->held.is_ranked = true;
     all->listener = (struct hf_feed_listener){.data = all, .on_feed = on_feed};
     hf_dispatcher_add_listener(hf_broker_parts(kafka->common.broker)->dispatcher, &all->listener);
     all->n_sessions = hf_stats_gauge(st, "kafka_fetch_sessions", NULL, "Fetch sessions of Kafka consumers");
@@ -472,5 +566,6 @@ void hf_fetch_sessions_close(struct hf_fetch_sessions *all)
     HF_ASSERT(all->bytes == 0);
     hf_dispatcher_remove_listener(hf_broker_parts(all->kafka->common.broker)->dispatcher, &all->listener);
     hf_table_free(&all->watches);
+    hf_table_free(&all->accounts);
     hf_free(all);
 }

@@ -5,6 +5,7 @@
  * pending again when the feed reports a change. The other partitions are therefore up to date as far as the feed is.
  *
  * A session belongs to one connection and ends with it. No other client can name it, and at most one call uses it.
+ * Its memory counts for the account of its user, and the largest account pays when the limit is reached (R859).
  * A *hidden* session has id 0, and serves a client that lists all of its partitions in each request. */
 #ifndef HF_KAFKA_FETCH_SESSION_H
 #define HF_KAFKA_FETCH_SESSION_H
@@ -40,15 +41,17 @@ struct hf_fetch_session {
     int32_t id, epoch; /* the epoch of the next request */
     uint32_t n_pending;
     bool has_changed;           /* some partition has */
+    bool is_evicted;            /* it is closed when it is released, so its call should not wait */
     uint64_t next_rank;         /* of the next partition that is added or moved to the end */
     struct hf_table partitions; /* `n` is their number */
     /* private */
     struct hf_fetch_sessions *all;
+    struct hf_fetch_account *account; /* NULL once it is evicted */
     struct hf_kafka_conn *conn;
     struct hf_kafka_call *call; /* that uses it */
     struct hf_list pending;
-    struct hf_list_node in_conn, in_unused;
-    uint64_t used_ms;
+    struct hf_list_node in_conn, in_account;
+    uint64_t used_ms, bytes;
     bool is_committed;
     const struct hf_rights_user *user; /* only compared */
     uint64_t user_changed;
@@ -79,8 +82,8 @@ struct hf_fetch_session *hf_fetch_session_find(struct hf_kafka_call *call, int32
 struct hf_fetch_session *hf_fetch_session_open(struct hf_kafka_call *call, bool is_hidden, uint64_t bytes);
 void hf_fetch_session_close(struct hf_fetch_session *s);
 
-/* Until it is released or closed, the session is not evicted, and a change of a partition calls hf_kafka_wake. Returns
- * false if the sessions exceed their limit; the caller must then close it. */
+/* Until it is released or closed, the session is not freed, and its eviction or a change of a partition calls
+ * hf_kafka_wake. Returns false if it is evicted at once; the caller must then close it. */
 bool hf_fetch_session_use(struct hf_fetch_session *s, struct hf_kafka_call *call, bool is_committed);
 void hf_fetch_session_release(struct hf_fetch_session *s);
 
