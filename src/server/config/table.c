@@ -157,17 +157,19 @@ const struct hf_setting hf_settings_table[] = {
      "disconnect clients whose unread replies exceed these limits: CLASS HARD SOFT SECONDS, 0 = no limit. The class "
      "slave has no effect; a size alone is the hard limit for normal"},
     {"maxmemory-clients", BYTES, AT(clients_bytes_max), "1gb", 0, 1024 * GB, LIVE, "maxmemory-clients", NULL, NULL,
-     "total memory for unread replies and stalled requests on all ports; above this limit, the client with the largest "
-     "buffers is disconnected. Values below 128kb count as 128kb, and 0 = no limit"},
+     "total memory for the requests and replies of clients on all ports; at this limit, the tenant or user with the "
+     "largest buffers waits or is disconnected. Unless this is set, it is a quarter of the memory of the machine or "
+     "container. Values below 128kb count as 128kb, and 0 = no limit"},
     {"kafka-fetch-session-memory", BYTES, AT(kafka_fetch_session_bytes), "64mb", 0, 1024 * GB, LIVE, NULL, NULL, NULL,
      "total memory for the fetch sessions of Kafka consumers, about 250 bytes for each partition of a consumer; "
-     "0 = no sessions"},
+     "0 = no sessions. Unless this is set, it is at most 1/64 of the node's memory"},
     {"notify-keyspace-events", EVENTS, AT(events), "", 0, 0, CLUSTER, "notify-keyspace-events", NULL, NULL,
      "keyspace events to publish, in Redis' notation: K or E for the channels, and g$lshzxtn or A for the events; "
      "empty = none"},
     {"watch-history", BYTES, AT(watch_history_bytes), "32mb", 0, 16 * GB, FIXED, NULL, NULL, NULL,
      "memory for the backlog of recent key changes, from which HF.WATCH clients resume after a disconnection; 0 "
-     "disables HF.WATCH and makes writes slightly cheaper"},
+     "disables HF.WATCH and makes writes slightly cheaper. Unless this is set, it is at most 1/64 of the node's "
+     "memory"},
     {"max-pipeline", NUMBER, AT(pipeline_max), "1024", 1, 1048576, FIXED, NULL, NULL, NULL,
      "maximum number of commands of one connection that are processed at a time; the others wait"},
     {"io-threads", THREADS, AT(io_threads), "auto", 0, 128, FIXED, "io-threads", NULL, NULL,
@@ -407,7 +409,8 @@ const struct hf_setting hf_settings_table[] = {
     {"entry-bytes", BYTES, AT(entry_bytes_max), "256kb", KB, 64 * MB, FIXED, NULL, NULL, HF_SECTION_TUNING,
      "size of a log entry at which a new one is started"},
     {"propose-queue-bytes", BYTES, AT(propose_queue_bytes), "128mb", MB, 4 * GB, FIXED, NULL, NULL, NULL,
-     "memory for commands that wait to be written; clients wait when it is full"},
+     "memory for commands that wait to be written; clients wait when it is full. Unless this is set, it is at most "
+     "1/32 of the node's memory"},
     {"journal-segment-bytes", BYTES, AT(journal_segment_bytes), "16mb", 64 * KB, GB, FIXED, NULL, NULL, NULL,
      "size of a journal file"},
     {"journal-tail-bytes", BYTES, AT(journal_tail_bytes), "8mb", 64 * KB, GB, FIXED, NULL, NULL, NULL,

@@ -1,6 +1,7 @@
 /* memory.c: see memory.h. */
 #include "server/memory.h"
 
+#include "base/util.h"
 #include "server/cgroup.h"
 
 #include <malloc.h>
@@ -57,6 +58,15 @@ struct hf_sql_limits hf_memory_for_sql(struct hf_sql_limits settings, uint64_t t
     if (settings.total_bytes == 0)
         settings.total_bytes = there / 2;
     return settings;
+}
+
+/* With a sixteenth for replies that are being built, these are the three eighths that the state and SQL leave. */
+struct hf_buffer_limits hf_memory_for_buffers(uint64_t there)
+{
+    return (struct hf_buffer_limits){.clients_bytes = there / 4,
+                                     .propose_bytes = hf_min_u64(there / 32, 128 * MIB),
+                                     .fetch_session_bytes = hf_min_u64(there / 64, 64 * MIB),
+                                     .watch_history_bytes = hf_min_u64(there / 64, 32 * MIB)};
 }
 
 uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t cache_bytes, uint64_t dirty_bytes, uint64_t there,

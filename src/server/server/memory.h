@@ -1,4 +1,4 @@
-/* memory.h: the memory budgets of the state and of SQL, and the memory use of the process. */
+/* memory.h: the memory budgets of the state, of SQL and of buffers, and the memory use of the process. */
 #ifndef HF_SERVER_MEMORY_H
 #define HF_SERVER_MEMORY_H
 
@@ -27,6 +27,12 @@ uint64_t hf_memory_for_rows(uint64_t state_memory, uint64_t page_cache_bytes);
 
 /* What a process with this much memory and this budget of the state can afford as apply-memory. */
 uint64_t hf_memory_for_apply(uint64_t there, uint64_t state_memory);
+
+/* The defaults of a process's buffers. They leave room for the state, and for apply-memory or sql-total-memory. */
+struct hf_buffer_limits {
+    uint64_t clients_bytes, propose_bytes, fetch_session_bytes, watch_history_bytes;
+};
+struct hf_buffer_limits hf_memory_for_buffers(uint64_t there);
 
 /* The current and the peak resident size of this process, in bytes. Reads /proc. */
 void hf_memory_resident(uint64_t *rss, uint64_t *peak);

@@ -159,10 +159,26 @@ const char *hf_server_check_min_replicas(struct hf_server *s, const struct hf_no
     return s->min_replicas_warning;
 }
 
+/* CONFIG GET shows the values in effect. */
+static void fit_buffers(struct hf_config *c)
+{
+    struct hf_buffer_limits fit = hf_memory_for_buffers(hf_memory_there(c->processes) / c->processes);
+
+    if (hf_config_is_default(c, "maxmemory-clients"))
+        c->clients_bytes_max = fit.clients_bytes;
+    if (hf_config_is_default(c, "propose-queue-bytes"))
+        c->propose_queue_bytes = fit.propose_bytes;
+    if (hf_config_is_default(c, "kafka-fetch-session-memory"))
+        c->kafka_fetch_session_bytes = fit.fetch_session_bytes;
+    if (hf_config_is_default(c, "watch-history"))
+        c->watch_history_bytes = fit.watch_history_bytes;
+}
+
 void hf_server_apply_settings(struct hf_server *s)
 {
     enum hf_log_level level;
 
+    fit_buffers(&s->config);
     hf_config_get(&s->config, hf_slice_str("min-replicas-to-write"), take_number, &s->min_replicas);
     if (hf_log_level_parse(s->config.log_level, &level))
         hf_log_set_level(level);

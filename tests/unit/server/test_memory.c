@@ -49,6 +49,23 @@ START_TEST(test_page_caches_fit_into_a_small_budget)
 }
 END_TEST
 
+START_TEST(test_default_buffers_fit_into_the_memory)
+{
+    for (uint64_t there = 512 * MIB; there <= 1024 * GIB; there += there / 2) {
+        struct hf_buffer_limits b = hf_memory_for_buffers(there);
+        uint64_t state = hf_memory_for_state(0, 0, 0, there, 1), replies = there / 16;
+        uint64_t sum =
+            state + replies + b.clients_bytes + b.propose_bytes + b.fetch_session_bytes + b.watch_history_bytes;
+
+        ck_assert_uint_le(sum + hf_memory_for_sql(HF_SQL_LIMITS_DEFAULT, there).total_bytes, there);
+        ck_assert_uint_le(sum + hf_memory_for_apply(there, state), there);
+        if (there >= 4 * GIB)
+            ck_assert(b.clients_bytes >= GIB && b.propose_bytes == 128 * MIB && b.fetch_session_bytes == 64 * MIB &&
+                      b.watch_history_bytes == 32 * MIB);
+    }
+}
+END_TEST
+
 START_TEST(test_rows_have_most_of_it)
 {
     ck_assert_uint_eq(hf_memory_for_rows(1000 * MIB, 16 * MIB), 668 * MIB);
@@ -70,6 +87,7 @@ int main(void)
     tcase_add_test(tc, test_settings_of_version_0_1);
     tcase_add_test(tc, test_share_of_the_machine);
     tcase_add_test(tc, test_page_caches_fit_into_a_small_budget);
+    tcase_add_test(tc, test_default_buffers_fit_into_the_memory);
     tcase_add_test(tc, test_rows_have_most_of_it);
     suite_add_tcase(suite, tc);
     runner = srunner_create(suite);
