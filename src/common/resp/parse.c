@@ -356,6 +356,21 @@ enum hf_resp_status hf_resp_parse(struct hf_resp_parser *p, struct hf_slice inpu
     return parse_words(p, input, consumed);
 }
 
+struct hf_slice hf_resp_name(const struct hf_resp_parser *p, struct hf_slice input)
+{
+    return p->args.n != 0 ? hf_slice(input.ptr + p->spans[0].offset, p->spans[0].len) : hf_slice_str("");
+}
+
+void hf_resp_reject(struct hf_resp_parser *p)
+{
+    bool is_in_word = p->bulk_len >= 0;
+
+    HF_ASSERT(p->words_left > 0);
+    p->words_left -= is_in_word;
+    (void)refuse(p, "rejected", "the size", p->needed, is_in_word ? p->needed : p->line);
+    p->bulk_len = -1;
+}
+
 /* The length of "$<n>\r\n" or "*<n>\r\n". */
 static uint64_t header_bytes(uint64_t n)
 {

@@ -57,6 +57,10 @@ void hf_resp_parser_free(struct hf_resp_parser *p);
 /* `input` is everything received and not yet consumed. Between calls it may move and grow, but must not lose or change
  * bytes. After HF_RESP_COMMAND, the caller drops *consumed bytes once it has finished with args. */
 enum hf_resp_status hf_resp_parse(struct hf_resp_parser *p, struct hf_slice input, size_t *consumed);
+/* After HF_RESP_MORE within the words of a command: the first returns its name, which is empty if that is incomplete.
+ * The second rejects the command, so that is_skipping is set. */
+struct hf_slice hf_resp_name(const struct hf_resp_parser *p, struct hf_slice input);
+void hf_resp_reject(struct hf_resp_parser *p);
 /* Applies the limits to a command that has arrived as words, and sets *bytes to its length in RESP. Returns false with
  * the `error` that parsing it would have given. The parser must not be inside a command. */
 bool hf_resp_fits(struct hf_resp_parser *p, const struct hf_args *args, uint64_t *bytes);

@@ -20,6 +20,7 @@
 #include "audit/audit.h"
 #include "base/env.h"
 #include "base/list.h"
+#include "base/shares.h"
 #include "base/stats.h"
 #include "command/local_ops.h"
 
@@ -67,8 +68,17 @@ struct hf_clients {
     struct hf_env *env;
     const struct hf_local_ops *node;
     struct hf_port *ports;
-    struct hf_list accounts;
-    size_t account_bytes; /* their total */
+    struct {
+        struct hf_list accounts, waiting;
+        size_t bytes;         /* of all accounts */
+        struct hf_tally held; /* by owner, at the last survey */
+        size_t passing_bytes; /* the part of that which will be free soon */
+        uint64_t top;         /* the largest holder */
+        uint64_t surveyed_ms;
+        struct hf_timer poll;
+        struct hf_gauge *gauge;
+        struct hf_counter *waits, *refusals;
+    } pool; /* account.c */
     struct hf_secure_thread *secure_threads;
     uint32_t n_open;          /* includes connections that are being closed, because they still hold a descriptor */
     uint32_t n_reserved;      /* those of them beyond clients_max */
@@ -129,27 +139,41 @@ void hf_clients_refused_clear(struct hf_clients *clients);
 /* ---- memory --------------------------------------------------------------------------------------- */
 
 struct hf_account;
+struct hf_login;
 
-/* Both may be called during the update of any account. They must not open, close or update one. */
+/* These may be called during the update of any account. They must not open, close or update one. */
 struct hf_account_ops {
     const char *protocol; /* for the log */
+    /* Returns the memory of all input and output, which includes `reserved`. */
     size_t (*measure)(struct hf_account *a);
-    /* Closes the connection soon and discards its output. Called at most once. */
+    /* Closes the connection soon and discards its buffers. Called at most once. */
     void (*evict)(struct hf_account *a);
+    const struct hf_login *(*login)(struct hf_account *a); /* may be NULL, or return it */
+    bool (*is_busy)(struct hf_account *a);                 /* it waits only for the node; may be NULL */
+    /* Ends HF_ROOM_WAIT. It must only schedule the repetition of hf_account_reserve. */
+    void (*resume)(struct hf_account *a);
 };
 
-/* The buffers of one connection. While all accounts together exceed memory_bytes_max, the largest is evicted. */
+enum hf_room { HF_ROOM_GRANTED, HF_ROOM_WAIT, HF_ROOM_FULL, HF_ROOM_TOO_LARGE };
+
+#define HF_ROOM_FULL_TEXT      "the buffers of this user fill maxmemory-clients; the request was not executed"
+#define HF_ROOM_TOO_LARGE_TEXT "the request needs more memory than maxmemory-clients allows; it was not executed"
+
+/* The buffers of one connection. Its owner is the tenant, or else the user; all clients without a login have the same
+ * one. While all accounts together exceed memory_bytes_max, the largest account of the largest owner is evicted. */
 struct hf_account {
     bool is_evicted;
-    bool is_slow; /* see hf_account_note_input */
+    size_t reserved; /* for the request that is arriving. The front clears it when that has arrived */
+    size_t wanted;   /* by a call of hf_account_reserve that has yet to be repeated; otherwise 0 */
     /* private */
-    bool had_input;
+    enum hf_room room; /* the decision about `wanted` */
+    uint64_t since_ms; /* when it began to wait, or got its reservation */
+    size_t growth;     /* during hf_account_make_room */
     struct hf_clients *clients;
     const struct hf_account_ops *ops;
     const char *address;
-    struct hf_list_node in_clients;
+    struct hf_list_node in_clients, in_waiting;
     size_t bytes; /* at the last measurement */
-    uint64_t received;
 };
 
 /* `ops` and `address` are borrowed. */
@@ -157,10 +181,23 @@ void hf_account_open(struct hf_account *a, struct hf_clients *clients, const str
                      const char *address);
 /* Call it after the buffers have grown. It may evict any account, including this one. */
 void hf_account_update(struct hf_account *a);
-/* Call it once a second, with the total of the connection's input. Sets is_slow if the client has had an unfinished
- * request since the previous call and has sent little, and updates the account. `measure` includes the input of a slow
- * client only, so that the limit does not interrupt the transfer of large values. */
-void hf_account_note_input(struct hf_account *a, uint64_t received, bool has_input);
+/* The same once a second, and the same without evicting. */
+void hf_account_tick(struct hf_account *a);
+void hf_account_measure(struct hf_account *a);
+/* Call it before the buffers grow by much. It may evict other accounts, and returns HF_ROOM_FULL in place of evicting
+ * this one. It never returns HF_ROOM_WAIT. */
+enum hf_room hf_account_make_room(struct hf_account *a, size_t growth);
+/* Raises `reserved` to `bytes` in that way, but the largest owner first waits for a while if memory is short. After
+ * HF_ROOM_WAIT, the front stops reading and repeats the call until it has another result. */
+enum hf_room hf_account_reserve(struct hf_account *a, size_t bytes);
+static inline bool hf_account_is_waiting(const struct hf_account *a)
+{
+    return a->room == HF_ROOM_WAIT;
+}
+/* Reports whether the connection should let its requests in flight finish before it starts more. Ask only if they have
+ * more than HF_ACCOUNT_PRESSED_BYTES. */
+#define HF_ACCOUNT_PRESSED_BYTES (64u << 10)
+bool hf_account_is_pressed(struct hf_account *a);
 void hf_account_close(struct hf_account *a);
 
 /* ---- one connection ------------------------------------------------------------------------------- */

@@ -192,7 +192,13 @@ struct hf_clients *hf_clients_open(struct hf_env *env, const struct hf_clients_c
     clients->timed_out = hf_stats_counter(stats, "unauthenticated_disconnections_total", NULL,
                                           "Clients closed because they did not authenticate in time");
     clients->output_limit = hf_stats_counter(stats, "client_output_limit_disconnections_total", NULL,
-                                             "Clients closed because they did not read their replies");
+                                             "Clients closed for the size of their buffers");
+    clients->pool.gauge =
+        hf_stats_gauge(stats, "client_buffer_bytes", NULL, "Memory of clients that counts in maxmemory-clients");
+    clients->pool.waits = hf_stats_counter(stats, "client_buffer_waits_total", NULL,
+                                           "Large requests that waited for room in maxmemory-clients");
+    clients->pool.refusals = hf_stats_counter(stats, "client_buffer_refusals_total", NULL,
+                                              "Requests refused for lack of room in maxmemory-clients");
     clients->throttled = hf_stats_gauge(stats, "throttled_clients", NULL,
                                         "Connections with a request that is waiting because of its user's rate limit");
     clients->throttle_us = hf_stats_histogram(stats, "throttle_delay_seconds", NULL,
@@ -209,5 +215,6 @@ void hf_clients_close(struct hf_clients *clients)
     HF_ASSERT(clients->n_open == 0);
     hf_clients_stop_accepting(clients);
     hf_clients_refused_clear(clients);
+    hf_tally_clear(&clients->pool.held);
     hf_free(clients);
 }

@@ -191,7 +191,7 @@ void hf_hrana_call_reset(struct hf_hrana_call *call)
     hf_hrana_dump_free(call->dump);
     call->dump = NULL;
     call->status = 0;
-    call->token = call->body_bytes = call->expansion_bytes = 0;
+    call->token = call->body_bytes = call->pipeline_bytes = call->body_bytes_max = 0;
     call->is_unparsed = call->is_health_check = call->has_head = false;
 }
 

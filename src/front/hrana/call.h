@@ -2,7 +2,8 @@
  *
  * A connection has one call, which is the message of its codec (wire.c) in both directions. The codec passes it to the
  * loop with a request and gets it back with the response, so only one request is served at a time. A request whose body
- * is large, or that expects `100 Continue`, makes an additional round trip after its head. */
+ * is large, or that expects `100 Continue`, makes an additional round trip after its head, and a body
+ * in chunks makes one whenever it outgrows its reservation. */
 #ifndef HF_HRANA_CALL_H
 #define HF_HRANA_CALL_H
 
@@ -33,7 +34,8 @@ struct hf_hrana_call {
     uint64_t bound_ms, token;
     struct hf_hrana_exchange exchange;
     struct hf_hrana_dump *dump; /* of GET /dump; otherwise NULL */
-    size_t expansion_bytes;     /* by which its pipeline exceeds the body, because of `sql_id` */
+    size_t pipeline_bytes;      /* of a valid request; it can far exceed the body, because of `sql_id` */
+    size_t body_bytes_max;      /* of a large body: what has been reserved */
 
     /* the response */
     unsigned status;     /* 0 = it has no body yet */

@@ -11,8 +11,9 @@
 /* The time for a whole head, and between two parts of a body or of a response. */
 #define PROGRESS_MS 60000u
 /* After an early error the rest of the request is read and dropped, so that the client receives the response. */
-#define LINGER_MS  10000u
-#define PART_BYTES (1u << 20) /* of a response, for each loop turn */
+#define LINGER_MS    10000u
+#define CHUNKS_BYTES (64u << 10) /* the first reservation for a body of unknown length */
+#define PART_BYTES   (1u << 20)  /* of a response, for each loop turn */
 
 static struct hf_env *env_of(const struct hf_hrana_conn *c)
 {
@@ -29,8 +30,9 @@ static void note_activity(struct hf_hrana_conn *c)
 static size_t measure(struct hf_account *a)
 {
     const struct hf_hrana_conn *c = HF_CONTAINER_OF(a, struct hf_hrana_conn, account);
+    size_t input = hf_codec_buffered(c->stream);
 
-    return c->call_bytes + hf_stream_peek_queued(c->stream) + (a->is_slow ? hf_codec_buffered(c->stream) : 0);
+    return c->call_bytes + hf_stream_peek_queued(c->stream) + (input > a->reserved ? input : a->reserved);
 }
 
 static void evict(struct hf_account *a)
@@ -38,16 +40,41 @@ static void evict(struct hf_account *a)
     hf_stream_close(HF_CONTAINER_OF(a, struct hf_hrana_conn, account)->stream, false);
 }
 
-static const struct hf_account_ops account_ops = {"sql", measure, evict};
+static const struct hf_login *login_of(struct hf_account *a)
+{
+    const struct hf_hrana_conn *c = HF_CONTAINER_OF(a, struct hf_hrana_conn, account);
+    const struct hf_hrana_session *s = c->taken != NULL ? c->taken : c->own;
+
+    return s != NULL ? hf_net_session_login(s->net) : NULL;
+}
+
+static bool is_busy(struct hf_account *a)
+{
+    const struct hf_hrana_conn *c = HF_CONTAINER_OF(a, struct hf_hrana_conn, account);
+
+    return c->state == HF_HRANA_SERVING && c->is_complete;
+}
+
+static void resume(struct hf_account *a)
+{
+    struct hf_hrana_conn *c = HF_CONTAINER_OF(a, struct hf_hrana_conn, account);
+
+    if (c->state != HF_HRANA_CLOSED)
+        env_of(c)->post(env_of(c), &c->task);
+}
+
+static const struct hf_account_ops account_ops = {"sql", measure, evict, login_of, is_busy, resume};
 
 void hf_hrana_conn_count_memory(struct hf_hrana_conn *c)
 {
     const struct hf_hrana_call *call = c->call;
 
-    c->call_bytes = call != NULL ? call->expansion_bytes + call->reply.len + call->out.len : 0;
+    c->call_bytes = call != NULL ? call->pipeline_bytes + call->reply.len + call->out.len : 0;
     if (call != NULL && call->dump != NULL)
         c->call_bytes += hf_hrana_dump_bytes(call->dump);
-    if (c->state == HF_HRANA_WAITING) /* the client sends without reading */
+    if (c->is_complete || c->is_last)
+        c->account.reserved = 0;
+    if (c->state == HF_HRANA_WAITING && c->account.reserved == 0) /* the client sends without reading */
         c->call_bytes += call != NULL ? call->http.body.len : 0;
     hf_account_update(&c->account);
 }
@@ -123,7 +150,7 @@ void hf_hrana_conn_tick(struct hf_hrana_conn *c, uint64_t now_ms)
         return;
     if (c->state == HF_HRANA_WAITING)
         hf_hrana_conn_count_memory(c);
-    hf_account_note_input(&c->account, hf_codec_received(c->stream), hf_codec_buffered(c->stream) != 0);
+    hf_account_tick(&c->account);
     pending = hf_codec_buffered(c->stream) + hf_stream_peek_queued(c->stream);
     if (pending != c->pending_at_tick)
         c->active_ms = now_ms;
@@ -167,8 +194,33 @@ static void return_call(struct hf_hrana_conn *c)
     hf_hrana_conn_count_memory(c);
 }
 
+/* Returns false if the request waits or has been refused. A body in chunks gets room for half as much again. */
+static bool reserve_body(struct hf_hrana_conn *c)
+{
+    struct hf_http_request *http = &c->call->http;
+    size_t bytes = http->body.len + http->left + (http->is_chunked ? http->body.len / 2 + CHUNKS_BYTES : 0);
+    enum hf_room room = hf_account_reserve(&c->account, HF_HRANA_COPIES * bytes);
+
+    if (room == HF_ROOM_GRANTED) {
+        c->call->body_bytes_max = http->body.cap = bytes;
+        http->body.data = hf_realloc(http->body.data, bytes);
+    } else if (room == HF_ROOM_WAIT) {
+        c->then = hf_hrana_conn_read_body;
+    } else {
+        hf_counter_add(c->front->config.clients->output_limit, 1);
+        hf_buf_free(&http->body);
+        if (room == HF_ROOM_FULL)
+            hf_hrana_conn_refuse(c, 503, "OVERLOADED", HF_ROOM_FULL_TEXT);
+        else
+            hf_hrana_conn_refuse(c, 413, "REQUEST_TOO_LARGE", HF_ROOM_TOO_LARGE_TEXT);
+    }
+    return room == HF_ROOM_GRANTED;
+}
+
 void hf_hrana_conn_read_body(struct hf_hrana_conn *c)
 {
+    if (hf_hrana_call_is_large(c->call) && !reserve_body(c))
+        return;
     if (c->is_last) {
         hf_hrana_conn_refuse(c, 503, "CLOSED", "the node is closing this connection; the request was not executed");
         return;
@@ -326,7 +378,7 @@ void hf_hrana_conn_print(struct hf_hrana_conn *c)
     struct hf_hrana_call *call = c->call;
 
     hf_http_recycle(&call->exchange.pipeline);
-    call->expansion_bytes = 0;
+    call->pipeline_bytes = 0;
     if (call->status == 0 || call->printing == HF_HRANA_MEASURING)
         hf_hrana_conn_work(c, hf_hrana_call_print, hf_hrana_conn_print);
     else

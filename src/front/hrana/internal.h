@@ -51,6 +51,9 @@ struct hf_hrana_session {
     struct hf_timer expiry;
 };
 
+/* A request is in memory twice: as the body and the pipeline, and then as the pipeline and the command. */
+#define HF_HRANA_COPIES 2u
+
 typedef void hf_hrana_stage(struct hf_hrana_conn *c);
 
 struct hf_hrana_conn {

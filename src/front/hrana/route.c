@@ -51,8 +51,8 @@ void hf_hrana_call_parse(struct hf_hrana_call *call)
 
     if (!hf_hrana_read_request(&call->exchange, hf_buf_slice(&call->http.body)))
         refuse(call, 400, call->exchange.code, call->exchange.fault);
-    else if (call->exchange.pipeline.len > call->http.body.len)
-        call->expansion_bytes = call->exchange.pipeline.len - call->http.body.len;
+    else
+        call->pipeline_bytes = call->exchange.pipeline.len;
     hf_http_recycle(&call->http.body);
     baton->token = call->token = baton->token > call->token ? baton->token : call->token;
 }

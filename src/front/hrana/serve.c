@@ -341,7 +341,7 @@ void hf_hrana_serve(struct hf_hrana_conn *c)
     if (!check_origin(c))
         return;
     find_identity(c);
-    c->call->exchange.expansion_bytes_max = c->front->config.clients->config.memory_bytes_max;
+    c->call->exchange.expansion_bytes_max = c->front->config.clients->config.memory_bytes_max / HF_HRANA_COPIES;
     c->is_complete = call->progress == HF_HTTP_COMPLETE;
     if (call->is_health_check && call->status == 200)
         check_health(c);

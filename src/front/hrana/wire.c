@@ -25,6 +25,9 @@ static void parse(struct wire *w, struct hf_slice *input)
     call->progress = hf_http_parse(&call->http, input);
     if (call->progress == HF_HTTP_HEAD && !hf_hrana_call_is_large(call) && !call->http.expects_continue)
         call->progress = hf_http_parse(&call->http, input);
+    if (call->progress == HF_HTTP_MORE && call->body_bytes_max != 0 &&
+        call->http.body.len + call->http.left > call->body_bytes_max)
+        call->progress = HF_HTTP_HEAD;
     if (call->progress == HF_HTTP_MORE) {
         bool has_begun = call->http.target.len != 0 || hf_http_is_in_head(&call->http);
 
@@ -62,6 +65,7 @@ static void encode(struct hf_stream_codec *codec, struct hf_message *m, struct h
         output = hf_hrana_call_unsent(call);
     else if (call->http.expects_continue)
         output = hf_slice_str("HTTP/1.1 100 Continue\r\n\r\n");
+    call->http.expects_continue = false;
     hf_buf_put(out, output.ptr, output.len);
     if (call->is_last) {
         w->is_lingering = true;

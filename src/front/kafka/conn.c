@@ -38,7 +38,7 @@ bool hf_kafka_conn_is_blocked(const struct hf_kafka_conn *c)
 
 size_t hf_kafka_conn_input_bytes(const struct hf_kafka_conn *c)
 {
-    size_t bytes = c->waiting_bytes + c->call_bytes + hf_codec_buffered(c->stream);
+    size_t bytes = c->waiting_bytes + c->call_bytes + hf_codec_buffered(c->stream) + c->account.reserved;
 
     for (const struct hf_kafka_flight *f = c->first_call; f != NULL; f = f->next)
         if (f->state != HF_KAFKA_WORKING) /* the worker may be allocating */
@@ -64,7 +64,7 @@ static size_t measure(struct hf_account *a)
 
     if (output != 0 && output < c->largest_response_bytes)
         output = c->largest_response_bytes;
-    return output + (a->is_slow && !c->is_closing ? hf_kafka_conn_input_bytes(c) : 0);
+    return output + (c->is_closing ? a->reserved : hf_kafka_conn_input_bytes(c));
 }
 
 static void evict(struct hf_account *a)
@@ -72,7 +72,45 @@ static void evict(struct hf_account *a)
     hf_stream_close(HF_CONTAINER_OF(a, struct hf_kafka_conn, account)->stream, false);
 }
 
-static const struct hf_account_ops account_ops = {"kafka", measure, evict};
+static const struct hf_login *login_of(struct hf_account *a)
+{
+    return &HF_CONTAINER_OF(a, struct hf_kafka_conn, account)->session.login;
+}
+
+static bool is_busy(struct hf_account *a)
+{
+    const struct hf_kafka_conn *c = HF_CONTAINER_OF(a, struct hf_kafka_conn, account);
+
+    if (c->is_closing)
+        return false;
+    return c->first_call != NULL ? !hf_kafka_conn_is_blocked(c)
+                                 : c->first_waiting != NULL && hf_stream_peek_queued(c->stream) == 0 &&
+                                       !hf_login_is_throttled(&c->session.login);
+}
+
+static void resume(struct hf_account *a)
+{
+    hf_kafka_conn_wake(HF_CONTAINER_OF(a, struct hf_kafka_conn, account));
+}
+
+static const struct hf_account_ops account_ops = {"kafka", measure, evict, login_of, is_busy, resume};
+
+/* The protocol has no error for a request that was not read. Earlier requests receive their responses first. */
+static void reserve_frame(struct hf_kafka_conn *c)
+{
+    enum hf_room room = hf_account_reserve(&c->account, c->notice->size);
+
+    if (room == HF_ROOM_WAIT)
+        return;
+    if (room == HF_ROOM_GRANTED) {
+        hf_codec_send(c->stream, &c->notice->message);
+    } else {
+        hf_kafka_call_free(c->notice);
+        hf_counter_add(c->session.clients->output_limit, 1);
+        c->stale.has_closed = true;
+    }
+    c->notice = NULL;
+}
 
 /* ---- input ---------------------------------------------------------------------------------------- */
 
@@ -114,9 +152,11 @@ static void on_message(struct hf_stream *s, struct hf_message *m)
         return;
     }
     if (f->is_notice) {
-        hf_codec_send(s, m);
+        c->notice = f;
+        hf_kafka_conn_wake(c);
         return;
     }
+    c->account.reserved = 0;
     note_activity(c);
     f->stale = hf_stale_new_request(c->session.broker);
     *(c->first_waiting != NULL ? &c->last_waiting->next : &c->first_waiting) = f;
@@ -145,7 +185,7 @@ static bool has_much_unread(const struct hf_kafka_conn *c)
     return hf_stream_peek_queued(c->stream) > UNREAD_BYTES_MAX && hf_stream_queued(c->stream) > UNREAD_BYTES_MAX;
 }
 
-static bool may_start(const struct hf_kafka_conn *c)
+static bool may_start(struct hf_kafka_conn *c)
 {
     const struct hf_kafka_flight *last = c->last_call;
 
@@ -157,6 +197,8 @@ static bool may_start(const struct hf_kafka_conn *c)
         return false;
     if (!is_pipelined(last->call.api) || last->call.closes ||
         (last->state != HF_KAFKA_SUBMITTED && last->state != HF_KAFKA_ANSWERED))
+        return false;
+    if (c->call_bytes > HF_ACCOUNT_PRESSED_BYTES && hf_account_is_pressed(&c->account))
         return false;
     return c->call_bytes < CALL_BYTES_MAX && is_pipelined(c->first_waiting->call.api);
 }
@@ -198,7 +240,6 @@ static bool send_responses(struct hf_kafka_conn *c)
     }
     if (first != NULL) {
         hf_codec_send(c->stream, first);
-        hf_account_update(&c->account);
         note_activity(c);
         if (c->first_call != NULL)
             hf_kafka_wake(&c->first_call->call);
@@ -214,8 +255,12 @@ static bool has_lost_user(const struct hf_kafka_conn *c)
 static void attend(struct hf_task *task)
 {
     struct hf_kafka_conn *c = task->data;
-    bool is_open = !c->session.client.killed && !has_lost_user(c) && send_responses(c) && !c->account.is_evicted;
+    bool is_open = !c->session.client.killed && !has_lost_user(c) && send_responses(c);
 
+    hf_account_update(&c->account);
+    is_open &= !c->account.is_evicted;
+    if (is_open && c->notice != NULL)
+        reserve_frame(c);
     for (unsigned n = 0; is_open && may_start(c); n++) {
         if (n == CALLS_A_WAKE) {
             hf_kafka_conn_wake(c);
@@ -254,8 +299,8 @@ void hf_kafka_conn_tick(struct hf_kafka_conn *c, uint64_t now_ms)
     bool is_reading = !c->is_paused && c->n_flights < HF_KAFKA_FLIGHTS_MAX;
     bool is_stalled = (is_reading && hf_codec_buffered(c->stream) != 0) || unread != 0;
 
-    hf_account_note_input(&c->account, received, hf_kafka_conn_input_bytes(c) != 0);
-    if (unread != c->unread_at_tick || received != c->received_at_tick ||
+    hf_account_tick(&c->account);
+    if (hf_account_is_waiting(&c->account) || unread != c->unread_at_tick || received != c->received_at_tick ||
         (hf_login_is_throttled(&c->session.login) && !c->stale.has_closed && !hf_clients_has_hung_up(c->stream))) {
         c->unread_at_tick = unread;
         c->received_at_tick = received;
@@ -295,6 +340,8 @@ static void leave(struct hf_kafka_conn *c)
         next = f->next;
         hf_kafka_call_free(f);
     }
+    if (c->notice != NULL)
+        hf_kafka_call_free(c->notice);
     hf_fetch_sessions_leave(c);
     hf_login_leave(&c->session.login);
     hf_gauge_add(c->kafka->connected, -1);

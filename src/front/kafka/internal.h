@@ -117,6 +117,7 @@ struct hf_kafka_conn {
     struct hf_kafka_consumer consumer;
     uint64_t seen_revision;
     struct hf_kafka_flight *first_waiting, *last_waiting, *first_call, *last_call;
+    struct hf_kafka_flight *notice;   /* of a frame that waits for room; usually NULL */
     size_t waiting_bytes, call_bytes; /* of the requests that wait, and of those that have started */
     uint32_t n_flights;               /* in both lists */
     size_t largest_response_bytes;    /* since the output queue was last empty */
@@ -165,7 +166,7 @@ struct hf_kafka_flight {
     struct hf_slice token;
     bool has_token, has_failed, is_of_node, is_stale, has_shard;
     bool needs_own_log; /* its command has a revision that only the log of this shard is known to have */
-    /* Not a call: a large frame of this size has begun. The connection returns the notice to allow such frames. */
+    /* Not a call: a large frame of this size has begun. The connection returns the notice when it has room. */
     bool is_notice;
     uint32_t size;
     uint8_t frame[]; /* the request as it arrived, without its length */

@@ -4,8 +4,9 @@
 
 #include "base/mem.h"
 
-/* A frame's memory doubles from this size as its bytes arrive, so that a length alone costs little. */
-#define FRAME_FIRST_BYTES (1100u << 10)
+/* A longer frame needs a reservation. The memory of a shorter one doubles as its bytes arrive, so that a length alone
+ * costs little. */
+#define UNRESERVED_BYTES_MAX HF_KAFKA_STRANGER_REQUEST_BYTES_MAX
 
 struct wire {
     struct hf_stream_codec codec;
@@ -16,7 +17,7 @@ struct wire {
     uint32_t filled, cap; /* of its frame */
     uint32_t n_flights;   /* that have not returned */
     struct hf_buf excess; /* input after HF_KAFKA_FLIGHTS_MAX of them */
-    enum { STRANGER, ASKING, TRUSTED, BROKEN } state;
+    bool is_asking;       /* the connection has a notice */
 };
 
 static struct wire *wire_of(struct hf_stream_codec *codec)
@@ -61,25 +62,29 @@ static struct hf_kafka_flight *new_flight(uint32_t size, uint32_t cap)
     return f;
 }
 
+static void open_frame(struct wire *w, uint32_t size, uint32_t cap)
+{
+    w->filled = 0;
+    w->cap = cap;
+    w->partial = new_flight(size, cap);
+}
+
 /* Only the connection knows whether the client may send a large frame. Reading pauses until it has agreed. */
-static void begin_frame(struct wire *w)
+static void begin_frame(struct wire *w, size_t available)
 {
     struct hf_reader in = hf_reader(hf_slice(w->length, sizeof w->length));
     uint32_t size = (uint32_t)hf_kafka_decode_number(&in, 4);
 
     w->n_length = 0;
-    if (size > (w->state == STRANGER ? HF_KAFKA_STRANGER_REQUEST_BYTES_MAX : HF_KAFKA_REQUEST_BYTES_MAX)) {
+    w->is_asking = size > UNRESERVED_BYTES_MAX;
+    if (w->is_asking) {
         struct hf_kafka_flight *notice = new_flight(size, 0);
 
         notice->is_notice = true;
         hf_codec_emit(&w->codec, &notice->message);
-        w->state = size > HF_KAFKA_REQUEST_BYTES_MAX ? BROKEN : ASKING;
+    } else {
+        open_frame(w, size, size < 4 * available ? size : (uint32_t)(4 * available));
     }
-    if (w->state == BROKEN)
-        return;
-    w->filled = 0;
-    w->cap = size < FRAME_FIRST_BYTES ? size : FRAME_FIRST_BYTES;
-    w->partial = new_flight(size, w->cap);
 }
 
 static void fill_frame(struct wire *w, struct hf_reader *in)
@@ -110,11 +115,11 @@ static size_t cut_frames(struct wire *w, struct hf_slice input)
 {
     struct hf_reader in = hf_reader(input);
 
-    while (hf_reader_left(&in) != 0 && w->n_flights < HF_KAFKA_FLIGHTS_MAX && w->state != BROKEN) {
+    while (hf_reader_left(&in) != 0 && w->n_flights < HF_KAFKA_FLIGHTS_MAX && !w->is_asking) {
         if (w->partial == NULL) {
             w->length[w->n_length++] = hf_read_u8(&in);
             if (w->n_length == sizeof w->length)
-                begin_frame(w);
+                begin_frame(w, hf_reader_left(&in));
         }
         if (w->partial != NULL)
             fill_frame(w, &in);
@@ -124,8 +129,10 @@ static size_t cut_frames(struct wire *w, struct hf_slice input)
 
 static void publish(struct wire *w)
 {
-    hf_codec_note_kept(&w->codec, w->excess.len + (w->partial != NULL ? sizeof *w->partial + w->filled : 0));
-    hf_codec_pause(&w->codec, w->excess.len != 0 || w->state == ASKING || w->state == BROKEN);
+    size_t unreserved = w->cap <= UNRESERVED_BYTES_MAX ? w->cap : 0;
+
+    hf_codec_note_kept(&w->codec, w->excess.len + (w->partial != NULL ? sizeof *w->partial + unreserved : 0));
+    hf_codec_pause(&w->codec, w->excess.len != 0 || w->is_asking);
 }
 
 static void decode(struct hf_stream_codec *codec, const uint8_t *bytes, size_t n)
@@ -172,8 +179,9 @@ static void encode(struct hf_stream_codec *codec, struct hf_message *first, stru
         if (!f->is_notice) {
             encode_response(f, out);
             w->n_flights--;
-        } else if (w->state == ASKING) {
-            w->state = TRUSTED;
+        } else {
+            w->is_asking = false;
+            open_frame(w, f->size, f->size);
         }
         hf_kafka_call_free(f);
     }

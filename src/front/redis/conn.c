@@ -10,7 +10,9 @@
 
 #include "command/feed.h"
 #include "command/ops.h"
+#include "command/realm_limit.h"
 #include "command/redis.h"
+#include "command/status.h"
 #include "local/client.h"
 #include "local/route.h"
 
@@ -171,7 +173,7 @@ void hf_net_conn_count_reply(struct hf_net_conn *c, const struct hf_command *com
 
 /* ---- commands ------------------------------------------------------------------------------------ */
 
-static bool can_take(const struct hf_net_conn *c)
+static bool can_take(struct hf_net_conn *c)
 {
     const struct hf_net_config *config = &c->net->config;
 
@@ -182,6 +184,8 @@ static bool can_take(const struct hf_net_conn *c)
         return hf_net_conn_unread(c) <= config->output_soft_bytes;
     /* Answers under way count as large as the recent ones were: a short pipeline may ask for a lot. */
     if (c->in_flight > 0 && c->in_flight * c->answer_bytes > config->output_soft_bytes)
+        return false;
+    if (c->in_flight_bytes > HF_ACCOUNT_PRESSED_BYTES && hf_account_is_pressed(&c->account))
         return false;
     return !c->waits_for_empty && !c->waits_for_exec && c->in_flight < config->pipeline_max &&
            c->in_flight_bytes < HF_NET_IN_FLIGHT_BYTES && (c->route == NULL || !hf_route_is_full(c->route)) &&
@@ -271,6 +275,8 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
         hf_login_reset(&c->login);
         hf_notify_reset(&c->notify);
     }
+    if (c->client.fieldsets != NULL || c->fieldset_bytes != 0)
+        c->fieldset_bytes = hf_client_fieldset_bytes(&c->client);
     if (!c->is_closing && (c->client.is_monitor || net->monitors != NULL))
         hf_net_monitor_update(c);
     return outcome;
@@ -583,6 +589,11 @@ static bool run_command(struct hf_net_conn *c, const struct hf_command *command,
 
 /* ---- input --------------------------------------------------------------------------------------- */
 
+/* A tenant below its max-bytes may exceed it with one command of this size, however small the limit is. */
+#define EXCESS_COMMAND_BYTES (64u << 20)
+/* One short command is counted when it has its reply. */
+#define UNCOUNTED_BYTES_MAX 1024u
+
 static void refuse_input(struct hf_net_conn *c, enum hf_net_input_kind kind, const char *error)
 {
     struct hf_net *net = c->net;
@@ -647,10 +658,22 @@ static bool are_equal(const struct hf_resp_limits *a, const struct hf_resp_limit
            a->is_unauthenticated == b->is_unauthenticated;
 }
 
-static void send_control(struct hf_net_conn *c, enum hf_net_output_kind kind)
+static void write_output(struct hf_net_conn *c)
+{
+    struct hf_net_block *b = c->out;
+
+    if (b == NULL || b->len == 0)
+        return;
+    if (b->message.bytes != 0 && c->net->task_ms > c->active_ms)
+        c->active_ms = c->net->task_ms;
+    c->out = NULL;
+    hf_codec_send(c->stream, &b->message);
+}
+
+static void send_control(struct hf_net_conn *c, enum hf_net_output_kind kind, const char *refusal)
 {
     c->codec_limits = *limits_of(c);
-    hf_net_block_put(&c->out, &(struct hf_net_output){.kind = kind, .limits = c->codec_limits}, 0);
+    hf_net_block_put(&c->out, &(struct hf_net_output){.kind = kind, .limits = c->codec_limits, .refusal = refusal}, 0);
     hf_net_conn_mark(c);
 }
 
@@ -675,10 +698,36 @@ static bool take_record(struct hf_net_conn *c, uint64_t *n_commands)
     return true;
 }
 
-static void finish_block(struct hf_net_conn *c)
+static bool exceeds_tenant(const struct hf_net_conn *c, const struct hf_command *row, size_t bytes)
+{
+    const struct hf_local_ops *node = c->net->clients->node;
+    uint64_t max = c->client.tenant != NULL ? c->client.tenant->limits.max_bytes : 0;
+
+    return max != 0 && bytes > EXCESS_COMMAND_BYTES + 2 * hf_min_u64(max, bytes) && row != NULL &&
+           (row->flags & (HF_CMD_DENYOOM | HF_CMD_WRAPS | HF_CMD_SQL)) == HF_CMD_DENYOOM &&
+           row->doc.group != HF_GROUP_SCRIPTING && node->status(node->data)->level >= HF_LEVEL_SHARES;
+}
+
+/* Decides about the large command in which the codec has paused. Returns false if it has to wait. */
+static bool reserve_input(struct hf_net_conn *c, const char **refusal)
+{
+    enum hf_room room;
+
+    if (c->account.wanted == 0 && exceeds_tenant(c, c->in->row, c->in->wanted)) {
+        *refusal = "OOM the command is much larger than the tenant's max-bytes; it was not executed";
+        return true;
+    }
+    room = hf_account_reserve(&c->account, c->in->wanted);
+    *refusal = room == HF_ROOM_FULL        ? "OVERLOADED " HF_ROOM_FULL_TEXT
+               : room == HF_ROOM_TOO_LARGE ? "ERR " HF_ROOM_TOO_LARGE_TEXT
+                                           : NULL;
+    return room != HF_ROOM_WAIT;
+}
+
+static void finish_block(struct hf_net_conn *c, const char *refusal)
 {
     struct hf_net_block *b = c->in;
-    bool is_paused = b->is_paused;
+    bool is_paused = b->is_paused, is_in_command = b->wanted != 0;
 
     c->in = NULL;
     c->is_skipping = b->is_skipping;
@@ -689,8 +738,11 @@ static void finish_block(struct hf_net_conn *c)
     } else {
         hf_net_block_free(b);
     }
-    if (is_paused && !is_ending(c))
-        send_control(c, HF_NET_OUTPUT_CONTINUE);
+    if (!is_paused || is_ending(c))
+        return;
+    send_control(c, HF_NET_OUTPUT_CONTINUE, refusal);
+    if (is_in_command) /* the transfer need not wait for the end of the turn */
+        write_output(c);
 }
 
 /* Runs the commands of c->in, if any, as far as the limits allow. */
@@ -699,9 +751,14 @@ static void take_commands(struct hf_net_conn *c)
     uint64_t n_commands = 0;
 
     c->waits_for_empty = false;
+    c->is_taking = true;
     while (c->in != NULL) {
         if (is_ending(c) || (c->in->at == c->in->len && (!c->in->is_paused || can_take(c)))) {
-            finish_block(c);
+            const char *refusal = NULL;
+
+            if (c->in->wanted != 0 && !is_ending(c) && !reserve_input(c, &refusal))
+                break;
+            finish_block(c, refusal);
         } else if (!can_take(c)) {
             break;
         } else if (!take_record(c, &n_commands)) {
@@ -709,6 +766,7 @@ static void take_commands(struct hf_net_conn *c)
             break;
         }
     }
+    c->is_taking = false;
     if (n_commands != 0)
         hf_counter_add(c->net->commands, n_commands);
     /* Reading also stops if the input has ended just here. A client that is about to be closed is still read, so that
@@ -716,7 +774,7 @@ static void take_commands(struct hf_net_conn *c)
     if (is_ending(c))
         hf_net_conn_mark(c);
     else if (c->session == NULL && !are_equal(&c->codec_limits, limits_of(c)))
-        send_control(c, HF_NET_OUTPUT_LIMITS);
+        send_control(c, HF_NET_OUTPUT_LIMITS, NULL);
     set_stopped(c, !is_ending(c) && (c->in != NULL || !can_take(c)));
 }
 
@@ -751,6 +809,8 @@ bool hf_net_conn_take(struct hf_net_conn *c, const struct hf_args *args)
             hf_notify_tracking_next(&c->notify);
     }
     count_input(c, bytes);
+    if (bytes > UNCOUNTED_BYTES_MAX)
+        hf_account_update(&c->account);
     if (is_ending(c))
         hf_net_conn_mark(c);
     return true;
@@ -759,9 +819,13 @@ bool hf_net_conn_take(struct hf_net_conn *c, const struct hf_args *args)
 static void on_message(struct hf_stream *s, struct hf_message *m)
 {
     struct hf_net_conn *c = s->data;
+    bool is_short;
 
     HF_ASSERT(c->in == NULL);
     c->in = HF_CONTAINER_OF(m, struct hf_net_block, message);
+    is_short = c->in->len != 0 && c->in->received + m->bytes <= UNCOUNTED_BYTES_MAX;
+    if (c->in->len != 0) /* a reservation is for the next record */
+        c->account.reserved = 0;
     if (c->in->received_ms > c->active_ms)
         c->active_ms = c->in->received_ms;
     count_input(c, c->in->received);
@@ -769,39 +833,60 @@ static void on_message(struct hf_stream *s, struct hf_message *m)
     if (c->notify.tracker != NULL && !is_ending(c))
         hf_notify_tracking_wake(c->notify.nt, c->active_ms);
     take_commands(c);
+    if (!is_short || c->in_flight > 1)
+        hf_account_update(&c->account);
 }
 
 /* ---- maxmemory-clients --------------------------------------------------------------------------- */
 
-/* Input that stays in memory for as long as the client wants, in contrast to input that waits for a busy node. */
-static size_t stalled_input_bytes(const struct hf_net_conn *c)
-{
-    if (is_waiting_for_data(c) || hf_login_is_throttled(&c->login))
-        return c->client.multi_bytes + hf_net_conn_input_bytes(c) + c->in_flight_bytes;
-    return c->client.multi_bytes + (!c->is_stopped || hf_net_conn_unread(c) != 0 ? hf_net_conn_input_bytes(c) : 0);
-}
+#define SUBSCRIPTION_BYTES 128u /* without its name */
 
-/* The codec keeps all of a long reply until it has encoded the last part. */
+/* The codec keeps all of a long reply until it has encoded the last part. Commands that are running have moved
+ * elsewhere, or are about to be freed. */
 static size_t measure(struct hf_account *a)
 {
     const struct hf_net_conn *c = HF_CONTAINER_OF(a, struct hf_net_conn, account);
+    size_t output = hf_net_conn_unread(c) - c->shared_bytes + (c->head != NULL ? c->head->reply_at : 0);
+    size_t input = c->is_taking ? 0 : hf_net_conn_input_bytes(c);
+    size_t kept = c->client.multi_bytes + c->fieldset_bytes + c->notify.subscription_bytes +
+                  (size_t)c->notify.n_subscriptions * SUBSCRIPTION_BYTES;
 
-    return hf_net_conn_unread(c) + (c->head != NULL ? c->head->reply_at : 0) + c->converted_bytes +
-           (a->is_slow ? stalled_input_bytes(c) : 0);
+    return output + c->converted_bytes + (input > a->reserved ? input : a->reserved) + c->in_flight_bytes + kept;
 }
 
+/* Messages are freed at once, because other subscribers would use the room before this one is closed. */
 static void evict(struct hf_account *a)
 {
     struct hf_net_conn *c = HF_CONTAINER_OF(a, struct hf_net_conn, account);
 
     c->is_over_limit = true;
+    hf_net_requests_shed(c);
+    hf_net_block_free(c->out);
+    c->out = NULL;
     if (c->is_closing) /* it is flushing its output */
         hf_stream_close(c->stream, false);
     else
         hf_net_conn_mark(c);
 }
 
-static const struct hf_account_ops account_ops = {"redis", measure, evict};
+static const struct hf_login *login_of(struct hf_account *a)
+{
+    return &HF_CONTAINER_OF(a, struct hf_net_conn, account)->login;
+}
+
+static bool is_busy(struct hf_account *a)
+{
+    const struct hf_net_conn *c = HF_CONTAINER_OF(a, struct hf_net_conn, account);
+
+    return c->in_flight != 0 && !is_waiting_for_data(c);
+}
+
+static void resume(struct hf_account *a)
+{
+    on_admitted(&HF_CONTAINER_OF(a, struct hf_net_conn, account)->login);
+}
+
+static const struct hf_account_ops account_ops = {"redis", measure, evict, login_of, is_busy, resume};
 
 /* ---- output and the end -------------------------------------------------------------------------- */
 
@@ -810,18 +895,6 @@ void hf_net_conn_count_output(struct hf_net_conn *c, size_t bytes)
     c->active_ms = c->net->env->boot_ms(c->net->env);
     c->client.output_total += bytes;
     hf_counter_add(c->net->output_bytes, bytes);
-}
-
-static void write_output(struct hf_net_conn *c)
-{
-    struct hf_net_block *b = c->out;
-
-    if (b == NULL || b->len == 0)
-        return;
-    if (b->message.bytes != 0 && c->net->task_ms > c->active_ms)
-        c->active_ms = c->net->task_ms;
-    c->out = NULL;
-    hf_codec_send(c->stream, &b->message);
 }
 
 void hf_net_conn_put_raw(struct hf_net_conn *c, struct hf_slice bytes)
@@ -846,7 +919,7 @@ void hf_net_conn_attend(struct hf_net_conn *c)
     if (c->client.close_after_reply && !c->is_input_ignored && c->session == NULL) {
         c->is_input_ignored = true;
         take_commands(c); /* discards them */
-        send_control(c, HF_NET_OUTPUT_IGNORE);
+        send_control(c, HF_NET_OUTPUT_IGNORE, NULL);
     }
     unmark(c);
     /* One that sends nothing more may still read, but has most likely gone: what it waits for is not to be lost. */
@@ -858,9 +931,17 @@ void hf_net_conn_attend(struct hf_net_conn *c)
     if (c->notify.tracker != NULL)
         hf_notify_tracking_release(&c->notify);
     if (!c->is_over_limit) {
+        size_t unread;
+
         hf_net_requests_encode(c, false);
         write_output(c);
-        c->is_over_limit = hf_net_conn_unread(c) > hf_net_conn_output_max(c);
+        unread = hf_net_conn_unread(c);
+        c->is_over_limit = unread > hf_net_conn_output_max(c);
+        if (!c->is_over_limit && unread > UNCOUNTED_BYTES_MAX) { /* a shared message may have been copied */
+            hf_account_update(&c->account);
+            if (c->account.is_evicted)
+                return;
+        }
     }
     if (c->is_over_limit) {
         HF_LOG_WARN("net", "client closed: it does not read its replies",
@@ -941,7 +1022,9 @@ void hf_net_conn_tick(struct hf_net_conn *c, uint64_t now_ms)
     }
     hf_net_taken_look(c);
     look_at_unread(c, now_ms);
-    hf_account_note_input(&c->account, c->client.input_total, stalled_input_bytes(c) != 0);
+    hf_account_tick(&c->account);
+    if (hf_account_is_waiting(&c->account))
+        c->active_ms = now_ms;
     if (c->sync != NULL)
         hf_net_sync_tick(c);
     /* on_end does not arrive while reading is stopped. The commands that remain run if the connection makes progress.

@@ -3,6 +3,7 @@
  * net.c         ports, the tick, and hf_local_ops for LOCAL commands
  * conn.c        one connection: admission of commands, back-pressure, output, closing
  * wire.c        its codec, which parses and encodes on an I/O thread or inline (wire.h)
+ * message.c     large messages that subscribers share
  * request.c     commands in flight: their memory, and the order of replies
  * multi.c       MULTI, EXEC, DISCARD, WATCH and UNWATCH
  * session.c     connections inside the process, without RESP (session.h)
@@ -83,6 +84,10 @@
 /* The watched keys and queued commands of a transaction (multi.c). */
 struct hf_net_txn;
 
+/* A push message of at least this size is not copied for each subscriber (message.c). */
+#define HF_NET_SHARED_BYTES_MIN (16u << 10)
+struct hf_net_share;
+
 /* A command whose reply has not been written yet. The same block continues with the words of the command and, unless
  * they are stored elsewhere, their bytes. */
 struct hf_net_request {
@@ -91,6 +96,7 @@ struct hf_net_request {
     struct hf_net_request *next;
     struct hf_net_txn *txn;              /* EXEC: owns the bytes of the words; otherwise NULL */
     uint8_t *input;                      /* a large command: the owned input buffer with its words; else NULL */
+    struct hf_net_share *share;          /* a large push message, in place of req.reply; else NULL */
     size_t bytes, input_bytes;           /* of the block, and of that input */
     size_t in_flight_bytes;              /* the block and the memory that it owns */
     int protocol;                        /* in effect when the command was read */
@@ -123,6 +129,8 @@ struct hf_net_conn {
     size_t in_flight_bytes;     /* their blocks */
     uint64_t answer_bytes;      /* expected size of a reply, based on recent ones */
     size_t held_bytes;          /* replies that are not yet encoded, and their blocks */
+    size_t shared_bytes;        /* the part of held_bytes that counts in the account of another subscriber */
+    size_t fieldset_bytes;      /* of HIMPORT */
     size_t converted_bytes;     /* kept by the owner of the session */
     struct hf_net_txn *txn;     /* NULL: not in MULTI, and nothing watched */
     struct hf_net_taken *taken; /* newest first */
@@ -142,6 +150,7 @@ struct hf_net_conn {
     bool is_urgent;               /* see hf_net_session_set_urgent */
     bool is_redirected, is_held;  /* see drain.c */
     bool has_sql_writer;          /* its last SQL.RUN has left a write transaction open */
+    bool is_taking;               /* the commands of `in` are running */
     bool is_closing;
     bool is_dirty;
     uint64_t refused_ms;       /* when the command that is being skipped was refused */
@@ -183,6 +192,7 @@ struct hf_net {
     uint32_t n_dirty, n_parts;
     uint32_t n_streams; /* connections whose stream has not closed yet */
     uint64_t commands_at_tick;
+    struct hf_net_message *last_message; /* NULL after its last subscriber has it */
     struct hf_net_request *free_requests;
     uint32_t n_free_requests;
     struct hf_command_stats *command_stats;   /* by command id, looked up at first use */
@@ -300,6 +310,13 @@ uint32_t hf_net_first_secret(const struct hf_command *command, const struct hf_a
 /* Returns the position of the password in HF.TENANT CREATE or SWITCH; at least n if there is none. */
 uint32_t hf_net_tenant_password(const struct hf_slice *words, uint32_t n);
 
+/* message.c */
+/* Returns the connection's share of a message with these bytes. Its length must be added to c->held_bytes. */
+struct hf_net_share *hf_net_share_open(struct hf_net_conn *c, struct hf_slice flat);
+/* Appends the next part of the message to c->out. Returns false if more parts follow. */
+bool hf_net_share_put(struct hf_net_share *share, int protocol, size_t bytes_max);
+void hf_net_share_close(struct hf_net_share *share);
+
 /* oversize.c */
 /* Called for each error reply. Logs it if it is a refusal for size. */
 void hf_net_oversize_note(struct hf_net_conn *c, struct hf_slice text);
@@ -365,6 +382,8 @@ static inline bool hf_net_has_answer(const struct hf_net_conn *c)
 }
 /* Moves the replies that can be sent to c->out, up to the limit of one part; with is_all, without that limit. */
 void hf_net_requests_encode(struct hf_net_conn *c, bool is_all);
+/* Frees the push messages of a connection that is about to be closed. May be called from any callback. */
+void hf_net_requests_shed(struct hf_net_conn *c);
 /* Discards all requests and closes the route, which frees those in flight. */
 void hf_net_requests_drop(struct hf_net_conn *c);
 void hf_net_requests_free_spare(struct hf_net *net);

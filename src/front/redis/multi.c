@@ -28,6 +28,8 @@
 #include "resp/resp.h"
 
 #define NUMBER_BYTES 21 /* decimal text of 64 bits */
+/* Longer words of a transaction grow only after maxmemory-clients has agreed, and by less than doubling. */
+#define UNRESERVED_BYTES_MAX (64u << 10)
 
 struct watched_key {
     uint64_t version; /* of the first WATCH */
@@ -169,6 +171,20 @@ static bool has_room(const struct hf_net_conn *c, const struct hf_args *args, si
     return txn->n_queued == 0 || txn->words.len + bytes <= HF_NET_MULTI_BYTES_MAX;
 }
 
+static bool reserve_words(struct hf_net_conn *c, size_t bytes)
+{
+    struct hf_buf *words = &c->txn->words;
+    size_t len = words->len + bytes, cap = len + words->cap / 4;
+
+    if (len <= words->cap || len <= UNRESERVED_BYTES_MAX)
+        return true;
+    if (hf_account_make_room(&c->account, cap - words->cap) != HF_ROOM_GRANTED)
+        return false;
+    words->data = hf_realloc(words->data, cap);
+    words->cap = cap;
+    return true;
+}
+
 static bool runs_at_once(const struct hf_command *command)
 {
     switch (command->special) {
@@ -286,6 +302,10 @@ bool hf_net_multi_queue(struct hf_net_conn *c, const struct hf_command *command,
         hf_reply_errorf(reply,
                         "ERR the transaction is too large: at most %u commands, %u bytes and %u words (max-args)",
                         HF_TXN_COMMANDS_MAX, HF_NET_MULTI_BYTES_MAX, c->net->config.limits.args_max);
+        abort_open(c);
+    } else if (!reserve_words(c, bytes)) {
+        hf_counter_add(hf_net_command_stats(c->net, command)->rejected, 1);
+        hf_reply_error(reply, "OVERLOADED " HF_ROOM_FULL_TEXT);
         abort_open(c);
     } else {
         append(txn, command, args);

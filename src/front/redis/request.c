@@ -50,6 +50,8 @@ static void free_request(struct hf_net *net, struct hf_net_request *request)
         hf_taken_return(request->req.taken);
     if (request->verifiers != NULL)
         request->verifiers->cb = NULL;
+    if (request->share != NULL)
+        hf_net_share_close(request->share);
     hf_reply_free(&request->req.reply);
     hf_net_txn_free(request->txn);
     hf_notify_reading_free(request->reading);
@@ -110,6 +112,8 @@ static bool put_part(struct hf_net_conn *c, struct hf_net_request *request, size
     struct hf_net_output record = {.kind = HF_NET_OUTPUT_PART, .protocol = request->protocol};
     size_t n;
 
+    if (request->share != NULL)
+        return hf_net_share_put(request->share, request->protocol, bytes_max);
     if (request->reply_at == 0) {
         if (!request->wants_index && request->req.reply.buf.cap <= SPARE_BYTES_MAX &&
             hf_net_block_join(c->out, hf_buf_slice(&request->req.reply.buf), request->protocol)) {
@@ -450,27 +454,49 @@ void hf_net_request_push(struct hf_net_conn *c, struct hf_slice flat)
     request->protocol = c->client.protocol;
     request->is_done = true;
     request->conn = c;
-    hf_buf_put(&request->req.reply.buf, flat.ptr, flat.len);
+    if (flat.len >= HF_NET_SHARED_BYTES_MIN && c->session == NULL) {
+        request->share = hf_net_share_open(c, flat);
+        request->reply_left = flat.len;
+    } else {
+        hf_buf_put(&request->req.reply.buf, flat.ptr, flat.len);
+    }
     request->next = before != NULL ? before->next : c->head;
     *(before != NULL ? &before->next : &c->head) = request;
     if (request->next == NULL)
         c->tail = request;
     c->held_bytes += held_bytes_of(request);
-    hf_net_requests_encode(c, false);
+    if (request->share == NULL) /* or all subscribers would have a part at the same time */
+        hf_net_requests_encode(c, false);
     check_limit(c);
     hf_net_conn_mark(c);
 }
 
+/* Callers may be using a request that has a command, but never another one. */
+void hf_net_requests_shed(struct hf_net_conn *c)
+{
+    c->tail = NULL;
+    for (struct hf_net_request **at = &c->head, *request; (request = *at) != NULL;) {
+        if (request->req.command != NULL) {
+            c->tail = request;
+            at = &request->next;
+            continue;
+        }
+        *at = request->next;
+        c->held_bytes -= held_bytes_of(request);
+        free_request(c->net, request);
+    }
+}
+
 void hf_net_requests_drop(struct hf_net_conn *c)
 {
-    for (struct hf_net_request *request = c->head, *next; request != NULL; request = next) {
-        next = request->next;
+    for (struct hf_net_request *request; (request = c->head) != NULL;) {
+        c->head = request->next;
         if (request->is_done)
             free_request(c->net, request);
         else if (hf_audit_wanted != 0)
             audit_request(request, hf_slice(NULL, 0));
     }
-    c->head = c->tail = NULL;
+    c->tail = NULL;
     c->in_flight = 0;
     c->in_flight_bytes = 0;
     c->held_bytes = 0;

@@ -218,6 +218,11 @@ const struct hf_client *hf_net_session_client(const struct hf_net_session *s)
     return &s->conn->client;
 }
 
+const struct hf_login *hf_net_session_login(const struct hf_net_session *s)
+{
+    return &s->conn->login;
+}
+
 bool hf_net_session_needs_login(const struct hf_net_session *s)
 {
     return hf_login_is_needed(&s->conn->login) && !s->conn->login.is_certificate_open;

@@ -19,6 +19,9 @@
 /* The input buffer of a longer command is handed over instead of being copied, unless more input than that follows. */
 #define COPIED_BYTES_MAX (16u << 10)
 #define FIRST_OUTPUTS    4u
+/* A longer command needs a reservation, which includes some room for the options after a value. */
+#define UNRESERVED_BYTES_MAX (256u << 10)
+#define OPTIONS_BYTES        4096u
 /* Of replies that share a record. malloc has a cache for blocks up to this size. */
 #define JOINED_BYTES_MAX 1024u
 /* For HF_NET_OUTPUT_STORE. The send buffer of a client on Linux has up to 4 MiB. */
@@ -33,6 +36,8 @@ struct wire {
     struct hf_buf in;           /* received but not parsed; usually empty and unallocated */
     struct hf_net_block *block; /* being filled */
     size_t ahead_bytes;
+    size_t reserved;     /* for the incomplete command; during a pause, only requested */
+    const char *refusal; /* of that request */
     bool has_received, is_paused, is_ignoring;
     bool are_limits_current; /* for the next command: all earlier ones have run */
     struct hf_buf reply;     /* the flat reply that is being encoded in parts */
@@ -194,6 +199,25 @@ static void ask_to_continue(struct wire *w)
     set_paused(w, true);
 }
 
+/* The command at the start of the input is incomplete. The reservation grows by a fraction of what has arrived, because
+ * each pause repeats the parsing. */
+static void check_room(struct wire *w, struct hf_slice input)
+{
+    size_t bytes = w->parser.needed > input.len ? w->parser.needed : input.len;
+
+    if (bytes <= UNRESERVED_BYTES_MAX || bytes <= w->reserved)
+        return;
+    if (w->refusal != NULL) {
+        hf_resp_reject(&w->parser);
+        add_error(w, HF_NET_INPUT_REFUSED, w->refusal);
+        w->refusal = NULL;
+        return;
+    }
+    ask_to_continue(w);
+    w->block->wanted = w->reserved = bytes + input.len / 4 + OPTIONS_BYTES;
+    w->block->row = hf_command_find(hf_resp_name(&w->parser, input));
+}
+
 /* Moves `in` to the block, except for the input from this offset on. */
 static void hand_over(struct wire *w, size_t from)
 {
@@ -203,6 +227,7 @@ static void hand_over(struct wire *w, size_t from)
     w->in = (struct hf_buf){0};
     if (from != large->len)
         hf_buf_put(&w->in, large->data + from, large->len - from);
+    hf_codec_note_kept(&w->codec, w->in.len); /* or the loop thread could count the command twice */
     emit_block(w, 0);
 }
 
@@ -223,8 +248,16 @@ static struct hf_slice parse(struct wire *w, struct hf_slice input)
         }
         status = hf_resp_parse(p, input, &used);
         w->are_limits_current = false;
-        if (status == HF_RESP_MORE)
-            break;
+        if (status == HF_RESP_MORE) {
+            if (p->is_skipping)
+                break;
+            check_room(w, input);
+            if (!p->is_skipping)
+                break;
+            continue;
+        }
+        w->reserved = 0;
+        w->refusal = NULL;
         if (status == HF_RESP_ERROR && may_refuse) {
             add_error(w, p->is_skipping ? HF_NET_INPUT_REFUSED : HF_NET_INPUT_MALFORMED, p->error);
         } else if (status == HF_RESP_ERROR) {
@@ -248,18 +281,19 @@ static struct hf_slice parse(struct wire *w, struct hf_slice input)
     return w->is_ignoring ? hf_slice(NULL, 0) : input;
 }
 
-/* While a large word arrives, the memory doubles with what has arrived but ends at what the command needs, so that
+/* While a large command arrives, the memory doubles with what has arrived but ends at what the command needs, so that
  * neither a length line alone nor the last doubling wastes memory. */
 static void keep(struct wire *w, struct hf_slice bytes)
 {
     struct hf_buf *in = &w->in;
+    size_t len = in->len + bytes.len, most = w->reserved != 0 ? w->reserved : w->parser.needed;
 
     if (bytes.len == 0)
         return;
-    if (in->cap - in->len < bytes.len && w->parser.needed > in->len + bytes.len) {
-        size_t cap = in->cap * 2 > in->len + bytes.len ? in->cap * 2 : in->len + bytes.len;
+    if (len > in->cap && (most > len || w->reserved != 0)) {
+        size_t cap = hf_min_u64(2 * in->cap, most);
 
-        in->cap = cap > w->parser.needed ? w->parser.needed : cap;
+        in->cap = cap > len ? cap : len;
         in->data = hf_realloc(in->data, in->cap);
     }
     hf_buf_put(in, bytes.ptr, bytes.len);
@@ -286,7 +320,7 @@ static void finish_input(struct wire *w, size_t received)
     /* Large commands leave large arrays. */
     if (w->in.len == 0 && !w->parser.is_skipping && (w->parser.cap > 16 || w->parser.scratch.cap > 256))
         hf_resp_parser_free(&w->parser);
-    hf_codec_note_kept(&w->codec, w->in.len);
+    hf_codec_note_kept(&w->codec, w->in.len != 0 ? w->in.len + w->parser.cap * 2 * sizeof(struct hf_slice) : 0);
     if (w->in.len >= STORED_BYTES_MAX)
         hf_codec_read_ahead(&w->codec, false);
     if (w->block != NULL || received != 0)
@@ -322,7 +356,11 @@ static void control(struct wire *w, const struct hf_net_output *record)
         set_paused(w, false);
     }
     w->are_limits_current = record->kind == HF_NET_OUTPUT_CONTINUE;
+    w->refusal = record->refusal;
+    if (w->refusal != NULL)
+        w->reserved = 0;
     parse_kept(w);
+    w->refusal = NULL;
     w->are_limits_current = false;
     (void)reserve(w, 0, 0); /* reports the state of the parser even if no command is complete */
     finish_input(w, 0);

@@ -3,7 +3,7 @@
  * The codec parses ahead with the limits that it last received, which may be outdated when the command runs (AUTH,
  * RESET, CONFIG SET). The loop thread therefore checks a command again if the limits of its block are not the current
  * ones. The codec does not refuse a command by itself: it pauses, and asks for the limits that apply once all earlier
- * commands have run. */
+ * commands have run. It also pauses in a large command, until the loop thread has reserved the memory. */
 #ifndef HF_REDIS_WIRE_H
 #define HF_REDIS_WIRE_H
 
@@ -49,7 +49,10 @@ struct hf_net_output {
             size_t until;        /* the offset in the flat reply at which this part ends */
             uint64_t index;      /* sent before the reply as an attribute; 0 = none */
         };
-        struct hf_resp_limits limits;
+        struct {
+            struct hf_resp_limits limits;
+            const char *refusal; /* static; the error for the command of hf_net_block.wanted. NULL = it has room */
+        };
     };
 };
 
@@ -62,6 +65,8 @@ struct hf_net_block {
     /* input only */
     bool is_paused;               /* the codec waits for HF_NET_OUTPUT_CONTINUE after these records */
     bool is_skipping, skips_line; /* the state of the parser after these records */
+    size_t wanted;                /* with is_paused: the memory for the next command; 0 = it needs no reservation */
+    const struct hf_command *row; /* with `wanted`: the row of its first word, or NULL */
     size_t received;              /* bytes read since the previous block */
     uint64_t received_ms;
     struct hf_resp_limits limits; /* with which the records were parsed */

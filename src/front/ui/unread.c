@@ -56,7 +56,7 @@ static void evict(struct hf_account *a)
 void hf_ui_unread_answer(struct hf_ui_unread **list, struct hf_clients *clients, struct hf_admin_request *request,
                          struct hf_admin_answer *answer)
 {
-    static const struct hf_account_ops ops = {"http", measure, evict};
+    static const struct hf_account_ops ops = {.protocol = "http", .measure = measure, .evict = evict};
     struct hf_ui_unread *u = hf_malloc(sizeof *u);
 
     hf_ui_unread_sweep(list);

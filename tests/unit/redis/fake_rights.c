@@ -147,6 +147,11 @@ bool hf_rights_needs_level(const struct hf_rights *r, const struct hf_command *c
     return false;
 }
 
+uint64_t hf_tenants_account(const struct hf_rights_user *u)
+{
+    return (uintptr_t)u;
+}
+
 void hf_tenants_release(struct hf_rights_tenant *t)
 {
     (void)t;

@@ -582,6 +582,122 @@ START_TEST(test_the_slowest_client_is_closed_when_all_together_leave_too_much)
 }
 END_TEST
 
+/* Sends "SET k" with a value of this length, of which the last `missing` bytes are not sent. */
+static void send_set(struct fake_client *c, size_t bytes, size_t missing)
+{
+    static const char part[50000];
+    char head[64];
+
+    snprintf(head, sizeof head, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%zu\r\n", bytes);
+    fake_send(c, head);
+    for (size_t sent = 0; sent < bytes - missing; sent += sizeof part) {
+        fake_turn(c->fake);
+        fake_send_bytes(c, part, sizeof part);
+    }
+    if (missing == 0)
+        fake_send(c, "\r\n");
+    fake_turn(c->fake);
+}
+
+static void advance_and_turn(struct fake *f, uint64_t ms)
+{
+    fake_advance(f, ms);
+    for (unsigned i = 0; i < 4; i++)
+        fake_turn(f);
+}
+
+START_TEST(test_a_large_command_waits_unread_while_the_node_is_busy_with_others)
+{
+    struct fake *f = fake_new();
+    struct fake_client *first, *second;
+
+    f->all->config.memory_bytes_max = 1500000;
+    fake_open(f);
+    first = fake_connect(f);
+    second = fake_connect(f);
+    send_set(first, 1000000, 0);
+    send_set(second, 1000000, 0);
+    advance_and_turn(f, 30000);
+    ck_assert_uint_eq(fake_pending(f), 1);
+    ck_assert_uint_ge(second->unread.len, 1000000);
+    fake_answer_all(f);
+    advance_and_turn(f, 10);
+    fake_answer_all(f);
+    fake_expect(first, "+OK\r\n");
+    fake_expect(second, "+OK\r\n");
+    ck_assert_uint_eq(count(f, "client_buffer_waits_total"), 1);
+    fake_free(f);
+}
+END_TEST
+
+/* With _i, the request that waits is the larger one. */
+START_TEST(test_a_stalled_reservation_is_not_waited_for)
+{
+    struct fake *f = fake_new();
+    struct fake_client *stalled, *other, *leaving;
+
+    f->config.limits.bulk_bytes_max = 2000000;
+    f->all->config.memory_bytes_max = 1500000;
+    fake_open(f);
+    stalled = fake_connect(f);
+    other = fake_connect(f);
+    leaving = fake_connect(f);
+    send_set(stalled, 1000000, 1000000);
+    send_set(other, _i ? 1100000 : 900000, 0);
+    send_set(leaving, 900000, 900000);
+    fake_break(leaving);
+    fake_send(other, "PING\r\n");
+    advance_and_turn(f, 4900);
+    ck_assert(!stalled->is_closed && other->received.len == 0 && fake_pending(f) == 0);
+    advance_and_turn(f, 200);
+    fake_answer_all(f);
+    fake_expect(other, _i ? "-OVERLOADED " HF_ROOM_FULL_TEXT "\r\n+PONG\r\n" : "+OK\r\n+PONG\r\n");
+    ck_assert(stalled->is_closed == !_i);
+    fake_free(f);
+}
+END_TEST
+
+START_TEST(test_subscribers_share_a_large_message)
+{
+    struct fake *f = fake_new();
+    struct fake_client *clients[8];
+    char *message = hf_calloc(1, 1000001);
+
+    f->config.pubsub_bytes_max = 32 << 20;
+    f->all->config.memory_bytes_max = 6000000;
+    fake_open(f);
+    for (unsigned i = 0; i < 8; i++) {
+        clients[i] = fake_connect(f);
+        fake_send(clients[i], "SUBSCRIBE c\r\n");
+        fake_answer_all(f);
+        fake_turn(f);
+        clients[i]->received.len = clients[i]->window = 0;
+    }
+    for (unsigned i = 0; i < 3; i++) /* two of them are equal */
+        fake_publish(f, 1 + i, "c", memset(message, 'a' + (int)i / 2, 1000000));
+    fake_turn(f);
+    fake_break(clients[0]);
+    fake_read_on(clients[5], SIZE_MAX);
+    for (unsigned i = 0; i < 20; i++)
+        advance_and_turn(f, 1);
+    ck_assert_uint_eq(clients[5]->received.len,
+                      3 * (strlen("*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1000000\r\n") + 1000002));
+    ck_assert_mem_eq(clients[5]->received.data + clients[5]->received.len - 1000002, message, 1000000);
+    ck_assert_uint_eq(count(f, "client_output_limit_disconnections_total"), 0);
+
+    /* The memory is free only when the last slow subscriber has gone. */
+    for (unsigned i = 0; i < 6; i++) {
+        fake_publish(f, 4 + i, "c", memset(message, 'c' + (int)i, 1000000));
+        for (unsigned k = 0; k < 5; k++)
+            advance_and_turn(f, 1);
+    }
+    for (unsigned i = 1; i < 8; i++)
+        ck_assert(clients[i]->is_closed == (i != 5));
+    hf_free(message);
+    fake_free(f);
+}
+END_TEST
+
 START_TEST(test_an_address_in_use_is_an_error)
 {
     struct fake *f = fake_new();
@@ -783,6 +899,8 @@ int main(void)
         test_a_long_answer_is_encoded_as_the_client_takes_it,
         test_the_slowest_client_is_closed_when_all_together_leave_too_much,
         test_a_client_that_does_not_read_is_closed_at_the_limit,
+        test_a_large_command_waits_unread_while_the_node_is_busy_with_others,
+        test_subscribers_share_a_large_message,
         test_an_address_in_use_is_an_error,
         test_random_pipelines_get_their_answers_in_order,
     };
@@ -795,6 +913,7 @@ int main(void)
     tcase_set_timeout(t, 100);
     for (size_t i = 0; i < sizeof tests / sizeof *tests; i++)
         tcase_add_test(t, tests[i]);
+    tcase_add_loop_test(t, test_a_stalled_reservation_is_not_waited_for, 0, 2);
     test_endings_add(t);
     test_leader_add(t);
     test_listen_add(t);
