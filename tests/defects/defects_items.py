@@ -29,13 +29,13 @@ defect("least-is-greatest-after-a-restart", "I3", "a node that was started again
        ("src/storage/disk/writer.h", "struct hf_writer {\n", "struct hf_writer {\n    bool was_there;\n"),
        ("src/storage/disk/open.c", "        err = configure(r, w, config, is_new);\n",
         "        err = configure(r, w, config, is_new);\n    w->was_there = !is_new;\n"),
-       (ITEMS, "    return root && tree_find_rank(s, root, rank, &p) && item_is_live(s, &p.item) && tree_item(",
+       (ITEMS, "    return root && tree_find_rank(s, root, rank, &p) && item_is_live(s, &p.item) && show_item(",
         "    if ($least-is-greatest-after-a-restart && s->writer->was_there && root &&\n"
         "        row_type(root) == HF_TYPE_ZSET &&\n"
         "        rank == 0) {\n"
         "        rank = hf_store_items(s, key) - 1;\n"
         "        root = find_root(s, key);\n    }\n"
-        "    return root && tree_find_rank(s, root, rank, &p) && item_is_live(s, &p.item) && tree_item("),
+        "    return root && tree_find_rank(s, root, rank, &p) && item_is_live(s, &p.item) && show_item("),
        case="schedules test_i3_a_sorted_set_begins_where_it_did_before_a_restart",
        jepsen="--workload zset --faults kill")
 

@@ -242,6 +242,41 @@ static void run_with_number(const char *pattern, unsigned number)
     run_words();
 }
 
+/* Calls of a script that has begun to loop: two use their whole limit, and the others of the entry are not run (R822).
+ */
+static void check_shared_steps(void)
+{
+    struct hf_slice call[] = {hf_slice_str("EVAL"), hf_slice_str("while true do end"), hf_slice_str("0")};
+    struct hf_args args = {call, 3};
+    struct hf_entry_writer writer = {0};
+    struct hf_apply_result result = {0};
+    struct hf_plan plan = {0};
+    struct hf_log_entry *e;
+    char why[512];
+
+    run_with_number("_setting " HF_SETTING_BUDGET, 1u << 30);
+    run_with_number("_setting " HF_SETTING_STEPS, 100000);
+    require(hf_command_plan(hf_command_find(call[0]), &plan, &args) == 0, "the script was not planned");
+    hf_entry_begin(&writer);
+    for (unsigned i = 0; i < 5; i++)
+        (void)hf_entry_add(&writer, plan.op, hf_buf_slice(&plan.payload));
+    e = hf_entry_finish(&writer, 1, 1000, 1);
+    e->term = 1;
+    e->index = hf_store_meta(stores[0])->applied_index + 1;
+    require(hf_apply_entry(stores[0], e, &result, why, sizeof why) == 0, why);
+    require(hf_apply_entry(stores[1], e, NULL, why, sizeof why) == 0, why);
+    for (uint32_t i = 0; i < result.n; i++) {
+        struct hf_slice reply = hf_apply_result_at(&result, i);
+        const char *wanted = i < 2 ? HF_ERR_STEPS : "TRYAGAIN nothing was executed";
+
+        require(memmem(reply.ptr, reply.len, wanted, strlen(wanted)) != NULL, "a call of the entry has another reply");
+    }
+    hf_log_entry_unref(e);
+    hf_entry_writer_free(&writer);
+    hf_apply_result_free(&result);
+    hf_plan_free(&plan);
+}
+
 static void remove_files(const char *path)
 {
     DIR *dir = opendir(path);
@@ -266,6 +301,8 @@ static void run_seed(const char *dir)
     }
     hf_store_shrink_nodes(stores[1], NODE_BYTES_MIN + below(2000));
     run_with_number("_level", has_steps ? HF_LEVEL_WORK : HF_LEVEL_BUDGET);
+    if (has_steps)
+        check_shared_steps();
     for (unsigned i = 0; i < ROUNDS; i++) {
         run_with_number("_setting " HF_SETTING_BUDGET,
                         1 + below(2048u << (has_steps && below(2) == 0 ? 16 : below(13))));

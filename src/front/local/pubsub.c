@@ -145,6 +145,7 @@ struct source {
 struct listing {
     struct hf_reply *out;           /* NULL = only count */
     const struct hf_slice *pattern; /* NULL = all */
+    struct hf_store *store;         /* NULL = the names are those of this node */
     uint32_t n;
 };
 
@@ -152,7 +153,8 @@ static void put_name(void *arg, struct hf_slice name)
 {
     struct listing *l = arg;
 
-    if (l->pattern && !hf_glob_match(*l->pattern, name, false))
+    if (l->pattern &&
+        !(l->store ? hf_match_counted(l->store, *l->pattern, name, false) : hf_glob_match(*l->pattern, name, false)))
         return;
     if (l->out)
         hf_reply_bulk(l->out, name);
@@ -161,6 +163,7 @@ static void put_name(void *arg, struct hf_slice name)
 
 static void list_names(struct source from, enum hf_subscription kind, struct listing *l)
 {
+    l->store = from.read ? from.read->store : NULL;
     if (from.read)
         hf_subscribers_list(from.read->store, kind, put_name, l);
     else

@@ -116,7 +116,7 @@ bool hf_read_has_all(struct hf_read_ctx *cx, uint64_t n_steps);
 /* Returns the steps for sorting n elements that have so many bytes together. */
 static inline uint64_t hf_sort_steps(uint64_t n, uint64_t bytes)
 {
-    return (3 * n + bytes / 128) * (uint64_t)(64 - __builtin_clzll(n | 1));
+    return (2 * n + bytes / 128) * (uint64_t)(64 - __builtin_clzll(n | 1));
 }
 /* Like hf_glob_match, and counts the work, which can be the product of both lengths. It may be called during a visit.
  */

@@ -132,22 +132,22 @@ static uint64_t entry_steps(uint64_t limit_steps)
     return limit_steps + HF_STEPS_OF_TENANTS;
 }
 
-static uint64_t steps_for(const struct hf_budget *b, uint64_t realm)
+static uint64_t steps_for(const struct hf_budget *b)
 {
-    uint64_t used = b->used.total != 0 ? hf_tally_of(&b->used, realm) : 0, shared = entry_steps(b->steps);
+    uint64_t used = b->used.total != 0 ? hf_tally_of(&b->used, b->realm) : 0, shared = entry_steps(b->steps);
 
     return hf_min_u64(b->steps, used < shared ? shared - used : 1);
 }
 
 /* A refused request uses up half of the shared steps, so that an entry repeats it only once, however low the limit. */
-static void note_steps(struct hf_budget *b, uint64_t realm, const struct hf_meter *m)
+static void note_steps(struct hf_budget *b, const struct hf_meter *m)
 {
     uint64_t steps = m->steps - hf_min_u64(m->steps, b->loading_steps), half = (entry_steps(b->steps) + 1) / 2;
 
     if (hf_meter_is_over_steps(m))
         steps = m->limit_steps > half ? m->limit_steps : half;
     if (steps >= NOTED_STEPS_MIN)
-        hf_tally_add(&b->used, realm, (int64_t)steps);
+        hf_tally_add(&b->used, b->realm, (int64_t)steps);
     b->loading_steps = 0;
 }
 
@@ -156,10 +156,10 @@ static void refuse(struct hf_apply_ctx *cx, const struct hf_meter *m, const char
     if (!hf_meter_is_over_steps(m))
         reply_exceeded(&cx->budget, m->limit_bytes, prefix, out);
     else if (m->limit_steps == cx->budget.steps)
-        hf_reply_over_steps(cx->store, hf_store_entered(cx->store), prefix, out);
+        hf_reply_over_steps(cx->store, cx->budget.realm, prefix, out);
     else
         hf_reply_errorf(out, "%sTRYAGAIN nothing was executed: concurrent requests have used up %s", prefix,
-                        hf_store_entered(cx->store) != 0 ? "the tenant's max-steps" : "apply-steps");
+                        cx->budget.realm != 0 ? "the tenant's max-steps" : "apply-steps");
     cx->is_refused = true;
 }
 
@@ -184,10 +184,9 @@ static __attribute__((noinline)) void apply_metered(struct hf_apply_ctx *cx, con
     enum hf_guard guard = hf_guard_of(row);
     bool has_savepoint = guard == HF_GUARD_UNDO || guard == HF_GUARD_STEPS;
     struct hf_savepoint saved = has_savepoint ? hf_apply_save(cx) : (struct hf_savepoint){0};
-    uint64_t realm = hf_store_entered(cx->store);
     struct hf_meter meter = {.limit_bytes =
                                  own_bytes == UNLIMITED_BYTES ? own_bytes : limit_for(&cx->budget, own_bytes),
-                             .limit_steps = steps_for(&cx->budget, realm)};
+                             .limit_steps = steps_for(&cx->budget)};
     size_t start = out->buf.len;
 
     (void)hf_store_swap_meter(cx->store, meter);
@@ -197,7 +196,7 @@ static __attribute__((noinline)) void apply_metered(struct hf_apply_ctx *cx, con
         (void)hf_store_fits(cx->store, hf_reader_left(in));
     meter = hf_store_swap_meter(cx->store, (struct hf_meter){0});
     if (meter.limit_steps != 0)
-        note_steps(&cx->budget, realm, &meter);
+        note_steps(&cx->budget, &meter);
     if (!meter.is_exceeded) {
         if (has_savepoint)
             hf_store_keep(cx->store);
@@ -215,7 +214,7 @@ static __attribute__((noinline)) void apply_metered(struct hf_apply_ctx *cx, con
 
 /* A command on keys takes fewer steps than it has bytes of weight, unless its work depends on the data. The others
  * store their payload. */
-static uint64_t find_steps(struct hf_store *s, const struct hf_command *row, const struct hf_weight *w)
+static uint64_t find_steps(struct hf_apply_ctx *cx, const struct hf_command *row, const struct hf_weight *w)
 {
     enum hf_guard guard;
 
@@ -224,7 +223,8 @@ static uint64_t find_steps(struct hf_store *s, const struct hf_command *row, con
     guard = hf_guard_of(row);
     if (w->is_exempt || guard == HF_GUARD_NONE || guard == HF_GUARD_SIZE)
         return 0;
-    return hf_budget_steps(s, hf_store_entered(s));
+    cx->budget.realm = w->realm != 0 ? w->realm : hf_store_entered(cx->store);
+    return hf_budget_steps(cx->store, cx->budget.realm);
 }
 
 static __attribute__((noinline)) void apply_weighed(struct hf_apply_ctx *cx, const struct hf_command *row,
@@ -246,7 +246,7 @@ static __attribute__((noinline)) void apply_weighed(struct hf_apply_ctx *cx, con
     has_room = b->weight_bytes == 0 || b->weight_bytes + w.bytes <= HF_ENTRY_WEIGHT_MAX;
     b->weight_bytes += has_room ? w.bytes : 0;
     b->is_in_request = true;
-    b->steps = find_steps(cx->store, row, &w);
+    b->steps = find_steps(cx, row, &w);
     if (!(has_room && !w.is_open && w.bytes <= b->bytes / 2) && !w.is_exempt && hf_guard_of(row) != HF_GUARD_NONE &&
         hf_guard_of(row) != HF_GUARD_STEPS)
         apply_metered(cx, row, has_room ? hf_min_u64(w.bytes, HF_ENTRY_WEIGHT_MAX) : 0, in, out);
@@ -283,7 +283,7 @@ void hf_apply_metered_read(struct hf_apply_ctx *cx, const struct hf_command *row
     bool limits_reply = cx->budget.bytes != 0 && cx->budget.bytes < read->bytes_max;
 
     if (cx->budget.steps != 0)
-        own.limit_steps = steps_for(&cx->budget, hf_store_entered(cx->store));
+        own.limit_steps = steps_for(&cx->budget);
     outer = hf_store_swap_meter(cx->store, own);
     if (limits_reply)
         read->bytes_max = cx->budget.bytes;

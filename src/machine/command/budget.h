@@ -37,6 +37,7 @@
 
 struct hf_weight {
     uint64_t bytes;
+    uint64_t realm;  /* set by a row's `weigh` if the command enters a realm itself */
     uint32_t depth;  /* private */
     bool is_open;    /* the memory depends on the data, so `bytes` is only a guess */
     bool scans;      /* the memory does not, but the work does */

@@ -53,6 +53,7 @@ struct hf_budget {
     uint64_t weight_bytes;  /* of the requests so far */
     uint64_t excess_bytes;  /* that they have needed beyond their weights */
     uint64_t steps;         /* the limit of the running request; 0 = none */
+    uint64_t realm;         /* whose limit that is */
     uint64_t loading_steps; /* of its count, those for loading scripts, which are usually cached */
     struct hf_tally used;   /* steps of the requests so far, by realm */
     bool is_in_request;

@@ -443,7 +443,7 @@ static bool run_with_rest(struct hf_apply_ctx *cx, struct script_call *call, str
         is_answered = script_run(call, true, out);
         call->steps_max = steps_max;
         cx->sql_rows.revision = cx->revision;
-        cx->sql_rows.steps = used + call->start_steps + call->steps;
+        cx->sql_rows.steps = used + (call->is_code_right ? call->loading_steps : 0) + call->steps;
         if (!has_exceeded(call, "script-steps") || (used == 0 && !cx->sql_rows.are_running))
             return is_answered;
     }
@@ -494,10 +494,10 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
         is_answered = run_with_rest(w->sharing, &call, out);
     else
         is_answered = script_run(&call, w->is_in_entry, out);
-    if (!charge_steps(w, call.steps) || !hf_store_charge(w->store, call.start_steps))
+    if (!charge_steps(w, call.steps) || !hf_store_charge(w->store, call.loading_steps))
         call.exceeded = "apply-steps";
-    if (w->apply)
-        w->apply->budget.loading_steps += w->has_budget ? call.start_steps : 0;
+    if (w->apply && w->has_budget && call.is_code_right)
+        w->apply->budget.loading_steps += call.loading_steps;
     if (w->has_less_memory && has_exceeded(&call, "script-memory")) {
         call.exceeded = "apply-memory";
         (void)hf_store_fits(w->store, hf_store_meter_limit(w->store) + 1);

@@ -18,6 +18,7 @@
 #include "script/cache.h"
 #include "script/call.h"
 #include "script/script.h"
+#include "store/meter.h"
 
 #include "base/mem.h"
 #include "base/util.h"
@@ -432,13 +433,16 @@ static void store_script(struct hf_apply_ctx *cx, struct hf_reader *in, bool is_
     uint8_t id[SCRIPT_ID_BYTES];
     struct script_code code = {.id = hf_slice(id, sizeof id)};
     struct hf_reply problem = {0};
+    uint64_t steps = 0;
     unsigned flags;
+    bool is_right;
 
     script_set_level(&code, cx->store);
     if (!hf_reader_done(in) || (is_loaded && hf_common_refuses(cx, true, out)))
         return;
     script_hash(script, id);
-    if (!read_flags(script, &flags, &code.text, &problem) || !script_compile(&code, &problem)) {
+    is_right = read_flags(script, &flags, &code.text, &problem) && script_compile(&code, &steps, &problem);
+    if (!hf_store_charge(cx->store, steps) || !is_right) {
         if (!out->discard)
             hf_buf_put(&out->buf, problem.buf.data, problem.buf.len);
     } else if (!keep_script(cx, id, script, is_loaded)) {

@@ -18,6 +18,7 @@
 #include "script/call.h"
 #include "script/script.h"
 #include "script/spellings.h"
+#include "store/meter.h"
 
 #include "base/mem.h"
 #include "base/util.h"
@@ -396,7 +397,8 @@ static bool load(struct hf_store *store, struct hf_table *spellings, struct hf_s
     struct found found = {0};
     struct hf_buf old = {0};
     struct library library;
-    bool is_loaded = false, is_there;
+    uint64_t steps;
+    bool is_loaded = false, is_there, is_right;
 
     script_set_level(&parsed, store);
     if (!read_first_line(code, parsed.is_legacy, name, &parsed.text, err))
@@ -409,7 +411,8 @@ static bool load(struct hf_store *store, struct hf_table *spellings, struct hf_s
         return false;
     }
     script_hash(code, id);
-    if (script_load(&parsed, note_function, &found, err)) {
+    is_right = script_load(&parsed, note_function, &found, &steps, err);
+    if (hf_store_charge(store, steps) && is_right) {
         if (found.n == 0)
             hf_reply_error(err, "ERR No functions registered");
         else
@@ -670,6 +673,7 @@ static void read_fcall_ro(struct hf_read_ctx *cx, const struct hf_args *args, st
 /* ---- looking --------------------------------------------------------------------------------------- */
 
 struct listing {
+    struct hf_store *store;
     struct hf_reply *out;
     struct hf_slice pattern;
     uint32_t n, n_functions;
@@ -703,7 +707,7 @@ static bool show_library(void *data, struct hf_slice name, struct hf_slice text)
     struct library library = read_library(name, text);
     struct hf_reader in = hf_reader(library.functions);
 
-    if (l->has_pattern && !hf_glob_match(l->pattern, library.name, true))
+    if (l->has_pattern && !hf_match_counted(l->store, l->pattern, library.name, true))
         return true;
     l->n++;
     hf_reply_map(l->out, l->has_code ? 4 : 3);
@@ -727,7 +731,7 @@ static bool show_library(void *data, struct hf_slice name, struct hf_slice text)
 
 static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    struct listing l = {.out = out};
+    struct listing l = {.store = cx->store, .out = out};
     bool may_repeat = script_is_legacy(cx->store);
     size_t mark;
 

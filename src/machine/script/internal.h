@@ -49,6 +49,7 @@ struct compiled {
     bool is_there, is_legacy, counts_collector, counts_chains, is_library, is_of_tenants;
     struct hf_buf text; /* only with is_of_tenants */
     uint64_t used;      /* greater = more recently used */
+    uint64_t steps;     /* of loading it */
     uint32_t longest_chain;
     struct script_image image;
 };

@@ -419,34 +419,45 @@ static void keep_compiled(struct machine *m, struct compiled *c, const struct sc
     }
 }
 
+/* After compile. The last term stands for the instructions after the last hook. */
+static uint64_t count_loading(const struct machine *m, const struct script_code *code)
+{
+    return m->heap->work - m->sandbox->work + code->text.len + HOOK_STEPS;
+}
+
 /* The image of this code, from the cache if possible. NULL with the error in out. */
-static const struct script_image *get_compiled(struct machine *m, const struct script_code *code, struct hf_reply *out)
+static const struct script_image *get_compiled(struct machine *m, const struct script_code *code, uint64_t *steps,
+                                               struct hf_reply *out)
 {
     struct compiled *c;
 
     HF_ASSERT(code->id.len == sizeof c->id);
     c = find_compiled(m, code);
     if (!c->is_there) {
-        if (!compile(m, code, out))
+        bool is_right = compile(m, code, out);
+
+        *steps = c->steps = count_loading(m, code);
+        if (!is_right)
             return NULL;
         keep_compiled(m, c, code);
     }
+    *steps = c->steps;
     c->used = ++m->n_runs;
     m->sandbox = &m->sandboxes[code->is_legacy];
     return &c->image;
 }
 
-bool script_compile(const struct script_code *code, struct hf_reply *out)
+bool script_compile(const struct script_code *code, uint64_t *steps, struct hf_reply *out)
 {
     struct machine *m = take_machine(true);
-    bool is_right = get_compiled(m, code, out) != NULL;
+    bool is_right = get_compiled(m, code, steps, out) != NULL;
 
     give_back(m, true);
     return is_right;
 }
 
 bool script_load(const struct script_code *code, void (*cb)(void *data, const struct script_function *f), void *data,
-                 struct hf_reply *out)
+                 uint64_t *steps, struct hf_reply *out)
 {
     struct machine *m = take_machine(true);
     bool is_right;
@@ -454,6 +465,7 @@ bool script_load(const struct script_code *code, void (*cb)(void *data, const st
     m->on_function = cb;
     m->function_data = data;
     is_right = compile(m, code, out);
+    *steps = count_loading(m, code);
     m->on_function = NULL;
     give_back(m, true);
     return is_right;
@@ -638,7 +650,7 @@ bool script_run(struct script_call *call, bool is_apply, struct hf_reply *out)
         hf_reply_error(out, "OOM this node has no address space for another script; raise its limit of virtual memory");
         return false;
     }
-    image = get_compiled(m, call->code, out);
+    image = get_compiled(m, call->code, &call->loading_steps, out);
     if (image) {
         begin(m, call->code, image, call->steps_max, call->memory_max);
         m->began = m->heap->work;
@@ -653,8 +665,6 @@ bool script_run(struct script_call *call, bool is_apply, struct hf_reply *out)
             put_abort(m, out);
         }
         call->steps = m->heap->work - m->began;
-        /* The instructions after the last hook are not counted either. */
-        call->start_steps = m->began - m->sandbox->work + call->code->text.len + HOOK_STEPS;
         if (m->over != OVER_NOT && m->over != OVER_CANCELED)
             call->exceeded = m->over == OVER_STEPS ? "script-steps" : "script-memory";
     }

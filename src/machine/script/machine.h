@@ -65,15 +65,15 @@ struct script_call {
     uint64_t written_bytes; /* maintained by `run`: an estimate of the memory that the writes occupy */
     bool is_code_right;     /* out: the code compiled */
     uint64_t steps;         /* out; during the run, as of the last periodic poll */
-    uint64_t start_steps;   /* out: not in `steps`: the work of loading the code, even if it was cached */
+    uint64_t loading_steps; /* out: not in `steps`: the work of loading the code, even if it was cached */
     const char *exceeded;   /* out: the name of the limit that ended the run, or NULL */
 };
 
 /* Runs the script and appends its reply, one flat value. Returns false if the reply is an error. is_apply: the run must
  * be identical on all nodes; only one thread of a process makes such a run at a time. */
 bool script_run(struct script_call *call, bool is_apply, struct hf_reply *out);
-/* Compiles the code. On failure, returns false with the error in out. */
-bool script_compile(const struct script_code *code, struct hf_reply *out);
+/* Compiles the code. On failure, returns false with the error in out. *steps is as script_call.loading_steps. */
+bool script_compile(const struct script_code *code, uint64_t *steps, struct hf_reply *out);
 
 struct script_function {
     const char *name, *description; /* description may be NULL */
@@ -82,7 +82,7 @@ struct script_function {
 /* Runs a library and visits its functions in order of registration. The library is not allowed to do anything else. On
  * failure, returns false with the error in out. */
 bool script_load(const struct script_code *code, void (*cb)(void *data, const struct script_function *f), void *data,
-                 struct hf_reply *out);
+                 uint64_t *steps, struct hf_reply *out);
 
 enum script_flags {
     SCRIPT_NO_WRITES = 1 << 0,

@@ -400,6 +400,8 @@ static void weigh_commit(struct hf_weight *w, struct hf_reader *in)
     (void)read_sender(in);
     weigh_change(w, in);
     w->is_exempt = !has_summary && !w->is_open;
+    if (w->is_open)
+        w->realm = hf_realm_of_database(hf_sql_read_database(in).name);
 }
 
 static void weigh_once(struct hf_weight *w, struct hf_reader *in)
