@@ -3,6 +3,7 @@
 
 #include "base/heap.h"
 #include "base/mem.h"
+#include "base/util.h"
 #include "command/args.h"
 #include "entry/entry.h"
 #include "store/meter.h"
@@ -17,6 +18,8 @@
 #define BATCHES_BYTES (8u << 20)
 /* A source with so many times the members of the walked one is searched: that costs less than to pass them all. */
 #define PASS_MAX 8u
+/* A difference asks every source for every member, unless that makes more than so many questions for each member. */
+#define ASKED_MAX 8u
 
 struct hf_merge_member {
     uint64_t position;
@@ -154,9 +157,10 @@ static bool is_before(const void *a, const void *b)
 
 static const struct hf_heap_order by_member = {is_before, offsetof(struct hf_merge_source, heap_position)};
 
-static bool is_current(const struct hf_merge *m, const struct hf_merge_source *s)
+/* Compares the current member with the next one of the source. */
+static int compare_current(const struct hf_merge *m, const struct hf_merge_source *s)
 {
-    return s && compare(m->position, hf_buf_slice(&m->name), s->at[s->i].position, name_of(s, &s->at[s->i])) == 0;
+    return compare(m->position, hf_buf_slice(&m->name), s->at[s->i].position, name_of(s, &s->at[s->i]));
 }
 
 void hf_merge_union(struct hf_merge *m, void (*add)(void *data, uint32_t source, double score),
@@ -182,10 +186,83 @@ void hf_merge_union(struct hf_merge *m, void (*add)(void *data, uint32_t source,
             else
                 hf_heap_remove(&heap, &by_member, s);
             s = hf_heap_first(&heap);
-        } while (is_current(m, s));
+        } while (s && compare_current(m, s) == 0);
         go_on = end(data, hf_buf_slice(&m->name));
     }
     hf_heap_free(&heap);
+}
+
+/* ---- differences ----------------------------------------------------------------------------------- */
+
+/* A member is looked for in the other sources in their order, up to the first that has it. If they are small, most of
+ * them have already been read beyond that member. Those wait in a heap, so the store gets the same calls either way. */
+struct difference {
+    struct hf_merge *m;
+    bool (*cb)(void *data, struct hf_slice name, double score);
+    void *data;
+    struct hf_heap due, ahead;
+    uint64_t heap_steps; /* for a source's way through both */
+};
+
+static bool is_earlier(const void *a, const void *b)
+{
+    return a < b;
+}
+
+static const struct hf_heap_order by_place = {is_earlier, offsetof(struct hf_merge_source, heap_position)};
+
+static bool ask_all(void *data, struct hf_slice name, double score)
+{
+    struct difference *d = data;
+    double other;
+
+    for (uint32_t i = 1; i < d->m->n_sources; i++)
+        if (hf_merge_find(d->m, i, &other))
+            return true;
+    return d->cb(d->data, name, score);
+}
+
+static bool ask_due(void *data, struct hf_slice name, double score)
+{
+    struct difference *d = data;
+    struct hf_merge *m = d->m;
+    struct hf_merge_source *s, *searched = NULL;
+    double other;
+
+    while ((s = hf_heap_first(&d->ahead)) != NULL && compare_current(m, s) >= 0) {
+        hf_heap_remove(&d->ahead, &by_member, s);
+        hf_heap_insert(&d->due, &by_place, s);
+    }
+    while ((s = hf_heap_first(&d->due)) != NULL && !hf_merge_find(m, (uint32_t)(s - m->sources), &other)) {
+        (void)hf_store_charge(m->store, d->heap_steps);
+        hf_heap_remove(&d->due, &by_place, s);
+        if (!s->is_passed) {
+            s->next_searched = searched;
+            searched = s;
+        } else if (s->i < s->n_at) {
+            hf_heap_insert(&d->ahead, &by_member, s);
+        }
+    }
+    for (; searched != NULL; searched = searched->next_searched)
+        hf_heap_insert(&d->due, &by_place, searched);
+    return s != NULL || d->cb(d->data, name, score);
+}
+
+void hf_merge_difference(struct hf_merge *m, bool (*cb)(void *data, struct hf_slice name, double score), void *data)
+{
+    struct difference d = {
+        .m = m, .cb = cb, .data = data, .heap_steps = 2 * hf_sort_steps(m->n_sources, 0) / m->n_sources};
+    uint64_t n = m->sources[0].n, n_met = 0;
+    bool are_small;
+
+    for (uint32_t i = 0; i < m->n_sources; i++)
+        n_met += hf_min_u64(m->sources[i].n, n);
+    are_small = n_met * ASKED_MAX / m->n_sources < n;
+    for (uint32_t i = 1; i < m->n_sources && are_small; i++)
+        hf_heap_insert(&d.due, &by_place, &m->sources[i]);
+    hf_merge_walk(m, 0, are_small ? ask_due : ask_all, &d);
+    hf_heap_free(&d.due);
+    hf_heap_free(&d.ahead);
 }
 
 void hf_merge_free(struct hf_merge *m)

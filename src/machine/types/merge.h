@@ -23,6 +23,7 @@ struct hf_merge_source {
     struct hf_merge_member *at;
     uint32_t i, n_at, cap, bytes_max;
     uint32_t heap_position;
+    struct hf_merge_source *next_searched;
 };
 
 struct hf_merge {
@@ -42,6 +43,8 @@ void hf_merge_union(struct hf_merge *m, void (*add)(void *data, uint32_t source,
 void hf_merge_walk(struct hf_merge *m, uint32_t base, bool (*cb)(void *data, struct hf_slice name, double score),
                    void *data);
 bool hf_merge_find(struct hf_merge *m, uint32_t source, double *score);
+/* Visits each member of the first source that no other has. */
+void hf_merge_difference(struct hf_merge *m, bool (*cb)(void *data, struct hf_slice name, double score), void *data);
 void hf_merge_free(struct hf_merge *m); /* does not free the array of sources */
 
 #endif

@@ -23,13 +23,21 @@ struct algebra {
     uint32_t base; /* whose members are looked for in the others */
 };
 
-/* A member of the base. */
+static bool take_member(void *data, struct hf_slice name, double score)
+{
+    struct algebra *a = data;
+
+    (void)score;
+    return a->cb(a->data, name);
+}
+
+/* A member of the base of an intersection. */
 static bool judge(void *data, struct hf_slice name, double score)
 {
     struct algebra *a = data;
 
     for (uint32_t i = 0; i < a->n_keys; i++)
-        if (i != a->base && hf_merge_find(&a->merge, i, &score) != (a->kind == INTER))
+        if (i != a->base && !hf_merge_find(&a->merge, i, &score))
             return true;
     return a->cb(a->data, name);
 }
@@ -47,6 +55,8 @@ static void run(struct algebra *a)
     }
     if (a->kind == UNION)
         hf_merge_union(&a->merge, NULL, a->cb, a->data);
+    else if (a->kind == DIFF)
+        hf_merge_difference(&a->merge, take_member, a);
     else
         hf_merge_walk(&a->merge, a->base, judge, a);
     hf_merge_free(&a->merge);
@@ -222,7 +232,7 @@ static void apply_sdiffstore(struct hf_apply_ctx *cx, struct hf_reader *in, stru
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
-#define ALL_MEMBERS "O(N K) with N the members of all sets and K the number of sets"
+#define ALL_MEMBERS "O(N log K) with N the members of all sets and K the number of sets"
 #define READ(name_, read_, summary_)                                                                                   \
     {                                                                                                                  \
         .name = (name_), .level = HF_LEVEL_COLLECTIONS, .arity = -2, .flags = HF_CMD_READ, .keys = HF_ALL_KEYS,        \

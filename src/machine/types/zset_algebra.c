@@ -73,18 +73,17 @@ static bool keep_member(void *data, struct hf_slice name)
     return !a->is_full && ++a->n != a->n_max;
 }
 
-/* A member of the first source. */
+/* A member of the first source. In a difference, no other has it. */
 static bool judge(void *data, struct hf_slice name, double score)
 {
     struct algebra *a = data;
 
     a->n_found = 0;
     add_score(a, 0, score);
-    for (uint32_t i = 1; i < a->n_sources; i++) {
-        if (hf_merge_find(&a->merge, i, &score) != (a->kind == INTER))
+    for (uint32_t i = 1; i < a->n_sources && a->kind == INTER; i++) {
+        if (!hf_merge_find(&a->merge, i, &score))
             return true;
-        if (a->kind == INTER)
-            add_score(a, i, score);
+        add_score(a, i, score);
     }
     return keep_member(a, name);
 }
@@ -108,6 +107,8 @@ static void run(struct algebra *a)
             .key = a->sources[i].key, .has_scores = a->sources[i].has_scores, .n = a->sources[i].n};
     if (a->kind == UNION)
         hf_merge_union(&a->merge, add_score, keep_member, a);
+    else if (a->kind == DIFF)
+        hf_merge_difference(&a->merge, judge, a);
     else
         hf_merge_walk(&a->merge, 0, judge, a);
     hf_merge_free(&a->merge);
@@ -407,7 +408,7 @@ static void apply_zdiffstore(struct hf_apply_ctx *cx, struct hf_reader *in, stru
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
-#define ALL_MEMBERS "O(N (K + log N)) with N the members of all sets and K the number of sets"
+#define ALL_MEMBERS "O(N log N) with N the members of all sets"
 #define READ(name_, read_, args_, summary_)                                                                            \
     {                                                                                                                  \
         .name = (name_), .level = HF_LEVEL_COLLECTIONS, .arity = -3, .flags = HF_CMD_READ, .keys = HF_COUNTED_KEYS(1), \
