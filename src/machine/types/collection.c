@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "command/budget.h"
+#include "store/bulk.h"
 
 /* ---- the key ------------------------------------------------------------------------------------- */
 
@@ -149,9 +150,10 @@ bool hf_items_copy(struct hf_apply_ctx *cx, struct hf_slice from, const struct h
         return false;
     }
     (void)hf_store_del(cx->store, to);
-    for (uint64_t rank = 0; rank < info.count; rank++)
-        if (hf_store_item_at(cx->store, from, rank, &item))
-            hf_items_add(cx, row->type, to, &item);
+    if (!hf_store_items_copy(cx->store, from, to, cx->revision))
+        for (uint64_t rank = 0; rank < info.count; rank++)
+            if (hf_store_item_at(cx->store, from, rank, &item))
+                hf_items_add(cx, row->type, to, &item);
     if (row->lease != 0)
         hf_store_attach(cx->store, to, cx->revision, row->lease);
     else if (row->expires_at_ms != 0)

@@ -251,13 +251,29 @@ static int plan_pop(struct hf_plan *plan, const struct hf_args *args)
     return 0;
 }
 
-/* Takes members from one end, one by one. False with the error in out, and nothing done. */
+#define POP_MANY 64u /* so many members are removed as a range */
+
+struct popped {
+    struct hf_store *store;
+    struct hf_members *members;
+    uint64_t bytes;
+};
+
+static bool show_popped(void *data, const struct hf_item *item)
+{
+    struct popped *p = data;
+
+    p->bytes += item->name.len;
+    return hf_store_fits(p->store, 2 * p->bytes) && hf_show_member(p->members, item);
+}
+
+/* Takes members from one end. False with the error in out, and nothing done. */
 static bool take(struct hf_apply_ctx *cx, struct hf_slice key, bool is_max, uint64_t count, struct hf_members *m)
 {
     struct hf_items_info info = {0};
     struct hf_buf name = {0};
     struct hf_item item;
-    uint64_t reply_bytes = 0;
+    struct popped popped = {cx->store, m, 0};
 
     (void)hf_store_items_info(cx->store, key, &info);
     count = count < info.count ? count : info.count;
@@ -265,13 +281,17 @@ static bool take(struct hf_apply_ctx *cx, struct hf_slice key, bool is_max, uint
         hf_reply_error(m->out, HF_ERR_TOO_MUCH_WORK);
         return false;
     }
+    if (count >= POP_MANY && hf_store_level(cx->store) >= HF_LEVEL_WORK) {
+        hf_store_items_walk(cx->store, key, is_max ? info.count - 1 : 0, count, is_max, show_popped, &popped);
+        if (count == info.count)
+            hf_store_del(cx->store, key);
+        else
+            hf_scores_remove(cx, key, is_max ? info.count - count : 0, count);
+        return true;
+    }
     for (; count != 0; count--) {
-        if (!hf_store_item_at(cx->store, key, is_max ? --info.count : 0, &item))
+        if (!hf_store_item_at(cx->store, key, is_max ? --info.count : 0, &item) || !show_popped(&popped, &item))
             break;
-        reply_bytes += item.name.len;
-        if (!hf_store_fits(cx->store, 2 * reply_bytes))
-            break;
-        hf_show_member(m, &item);
         name.len = 0;
         hf_buf_put(&name, item.name.ptr, item.name.len);
         hf_store_item_del(cx->store, key, cx->revision, hf_buf_slice(&name));

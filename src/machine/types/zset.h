@@ -41,6 +41,9 @@ bool hf_show_member(void *data, const struct hf_item *item);
 void hf_show_score(struct hf_reply *out, const struct hf_item *item, uint32_t level);
 void hf_show_score_text(struct hf_reply *out, const struct hf_item *item, uint32_t level);
 
+/* Removes n existing members from this rank on, but not all members of the set. */
+void hf_scores_remove(struct hf_apply_ctx *cx, struct hf_slice key, uint64_t rank, uint64_t n);
+
 /* Members with scores, collected for sorting or storing. */
 struct hf_scored {
     double score;

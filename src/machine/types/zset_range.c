@@ -9,6 +9,7 @@
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "store/bulk.h"
 #include "types/types.h"
 
 enum by { BY_RANK, BY_SCORE, BY_LEX };
@@ -344,13 +345,26 @@ static int plan_zremrangebylex(struct hf_plan *plan, const struct hf_args *args)
     return plan_remove(plan, args, BY_LEX);
 }
 
+void hf_scores_remove(struct hf_apply_ctx *cx, struct hf_slice key, uint64_t rank, uint64_t n)
+{
+    struct hf_buf name = {0};
+    struct hf_item item;
+
+    if (hf_store_scores_cut(cx->store, key, cx->revision, rank, n))
+        return;
+    for (uint64_t i = 0; i < n && hf_store_item_at(cx->store, key, rank, &item); i++) {
+        name.len = 0;
+        hf_buf_put(&name, item.name.ptr, item.name.len);
+        hf_store_item_del(cx->store, key, cx->revision, hf_buf_slice(&name));
+    }
+    hf_buf_free(&name);
+}
+
 static void apply_remove(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_slice key = hf_read_slice(in);
     struct range r = read_range(in);
-    struct hf_buf name = {0};
     uint64_t from, count;
-    struct hf_item item;
     bool is_there;
 
     if (!hf_reader_done(in) || !hf_items_may_apply(cx, HF_TYPE_ZSET, key, out, &is_there))
@@ -362,15 +376,10 @@ static void apply_remove(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     } else if (count > HF_ITEMS_WORK_MAX) {
         hf_reply_error(out, HF_ERR_TOO_MUCH_WORK);
         return;
-    } else {
-        for (uint64_t i = 0; i < count && hf_store_item_at(cx->store, key, from, &item); i++) {
-            name.len = 0;
-            hf_buf_put(&name, item.name.ptr, item.name.len);
-            hf_store_item_del(cx->store, key, cx->revision, hf_buf_slice(&name));
-        }
+    } else if (count != 0) {
+        hf_scores_remove(cx, key, from, count);
     }
     hf_reply_int(out, (int64_t)count);
-    hf_buf_free(&name);
 }
 
 /* ---- ZRANGESTORE --------------------------------------------------------------------------------- */

@@ -24,7 +24,7 @@
  *   expiry.c       deleting what has expired; turns.c shares that among the root and the realms
  *   tree.c         lookups in B+trees; tree_change.c changes them
  *   patch.c        small changes of leaves, kept without the leaf
- *   items.c        collections
+ *   items.c        collections; bulk.c changes many items at once
  *   long.c         long strings
  *   dropped.c      queues the trees of deleted collections for the writer
  *   pages.c        changes of the users' SQL pages; page_diff.c has their format
@@ -586,6 +586,9 @@ static inline void meter_enforce(struct hf_store *s)
 void meter_count_row(struct meter *m, const struct row *r, enum metered_change change);
 void meter_count_item(struct meter *m, const struct path *p, const struct hf_item *item);
 void meter_count_leaf(struct meter *m, const struct row *root, uint64_t rank, uint64_t rewritten_bytes);
+/* Likewise before n scattered items are removed, and before the collection is copied. */
+void meter_count_leaves(struct meter *m, const struct row *root, uint64_t n);
+void meter_count_copy(struct meter *m, const struct row *root);
 /* Call before a script changes. */
 void meter_save_script(struct hf_store *s, struct hf_slice name);
 /* Call when another collection gets this key. */

@@ -167,6 +167,19 @@ void meter_count_item(struct meter *m, const struct path *p, const struct hf_ite
         m->now.bytes += new - old + hf_min_u64((new - old) / 2, OWN_ROW_BYTES);
 }
 
+void meter_count_leaves(struct meter *m, const struct row *root, uint64_t n)
+{
+    meter_count_leaf(m, root, METERED_ANY_RANK, n * LEAF_BYTES);
+}
+
+void meter_count_copy(struct meter *m, const struct row *root)
+{
+    struct item_sum sum;
+    uint64_t bytes = tree_bytes_of(root, &sum);
+
+    m->now.bytes += bytes + hf_min_u64(bytes / 2, sum.count * OWN_ROW_BYTES);
+}
+
 /* ---- the limit ----------------------------------------------------------------------------------- */
 
 static uint64_t steps_so_far(const struct hf_store *s)

@@ -65,8 +65,14 @@ bool tree_item_once(struct hf_store *s, const struct item *item, struct hf_item 
 /* Replaces the item at the path's end, or inserts there. */
 void tree_put(struct hf_store *s, struct path *p, const struct hf_item *item);
 void tree_remove(struct hf_store *s, struct path *p);
-/* Removes between 1 and n items of a list from this rank on, and returns their number. Sets p->at[0]. */
+/* Removes between 1 and n items from this rank on, and returns their number. Sets p->at[0]. In a sorted set, it changes
+ * only the tree of scores. */
 uint64_t tree_cut(struct hf_store *s, struct row *root, uint64_t rank, uint64_t n, struct path *p);
+/* In a tree of names, removes the chosen items from the path's item to the end of its leaf. Returns the position from
+ * which to continue; 0 = finished. */
+uint64_t tree_sweep(struct hf_store *s, struct path *p, hf_store_item_cb is_removed, void *data);
+/* Makes the bytes of a tree node refer to new copies of everything below it. Unlike the others, it may evict rows. */
+void tree_copy_below(struct hf_store *s, uint8_t *bytes, uint32_t len);
 /* Asserts that all counts and sums are right, and the sizes. Slow. */
 void tree_check(struct hf_store *s, struct row *root);
 

@@ -241,6 +241,7 @@ struct changed {
     uint64_t rank[HEIGHT_MAX + 1]; /* its rank in the tree node of each step; only in a list */
     struct child leaf;             /* the sums of its leaf, if has_leaf */
     bool has_leaf;
+    bool is_sweep; /* the tree nodes to the right have not shrunk yet, so a small one is merged to the left */
     enum place place;
 };
 
@@ -323,7 +324,7 @@ static void settle(struct hf_store *s, struct path *p, const struct changed *cha
         if (len > s->node_bytes_max)
             split(s, parent, parent->index, step, changed->place);
         else if (len < s->node_bytes_max / 4)
-            merge(s, parent, parent->index);
+            merge(s, parent, parent->index - (changed->is_sweep && parent->index != 0));
     }
     if (s->err == 0)
         settle_root(s, p, changed, &part);
@@ -337,6 +338,7 @@ static void expect(const struct path *p, const uint64_t *old, const uint64_t *ne
 
     out->old = old;
     out->new = new;
+    out->is_sweep = false;
     out->place = IN_THE_MIDDLE;
     for (unsigned i = p->n; i-- != 0;) {
         out->rank[i] = rank;
@@ -467,7 +469,7 @@ uint64_t tree_cut(struct hf_store *s, struct row *root, uint64_t rank, uint64_t 
     const struct changed changed = {.place = IN_THE_MIDDLE};
     uint64_t n_cut = 0;
 
-    if (!tree_start(s, root, false, p))
+    if (!tree_start(s, root, true, p))
         return 0;
     while (n_cut == 0 && node_height(step_body(&p->at[p->n - 1])) != 0) {
         struct step *step = &p->at[p->n - 1];
@@ -496,6 +498,63 @@ uint64_t tree_cut(struct hf_store *s, struct row *root, uint64_t rank, uint64_t 
         n_cut = cut_leaf(s, p, rank, n);
     settle(s, p, &changed);
     return s->err == 0 ? n_cut : 0;
+}
+
+uint64_t tree_sweep(struct hf_store *s, struct path *p, hf_store_item_cb is_removed, void *data)
+{
+    struct step *leaf = &p->at[p->n - 1];
+    uint64_t removed[2] = {0}, hash[2], position;
+    uint32_t first = p->item.at, n_bytes = (uint32_t)step_body(leaf).len - first;
+    struct hf_item whole;
+
+    s->item.len = 0;
+    do {
+        position = p->item.position;
+        if (!tree_item_once(s, &p->item, &whole))
+            return 0;
+        if (!is_removed(data, &whole)) {
+            hf_buf_put(&s->item, step_body(leaf).ptr + p->item.at, p->item.size);
+            continue;
+        }
+        item_hash(&p->item, hash);
+        removed[0] += hash[0];
+        removed[1] += hash[1];
+        if (p->item.outside != 0)
+            free_item(s, p->item.outside); /* moves no other row */
+    } while (tree_next(p));
+    if (s->item.len != n_bytes) {
+        splice(s, leaf, first, n_bytes, s->item.data, (uint32_t)s->item.len);
+        /* The hash of a tree of names is a sum, so all that were removed count as one item. */
+        settle(s, p, &(struct changed){.old = removed, .is_sweep = true, .place = IN_THE_MIDDLE});
+    }
+    return p->is_last || s->err != 0 ? 0 : position + 1;
+}
+
+/* ---- copies -------------------------------------------------------------------------------------- */
+
+#define OUTSIDE_REF_BYTES 24u /* the id and the hash, with which a large item ends in its leaf */
+
+void tree_copy_below(struct hf_store *s, uint8_t *bytes, uint32_t len)
+{
+    struct hf_slice body = hf_slice(bytes, len);
+    struct hf_item whole;
+    struct item item;
+
+    for (uint32_t at = 1; node_height(body) == 0 && item_read(body, at, &item); at += item.size) {
+        if (item.outside != 0 && tree_item_once(s, &item, &whole))
+            hf_store_u64(bytes + at + item.size - OUTSIDE_REF_BYTES,
+                         keep_outside(s, 0, &whole, node_of_item(&item), item.hash));
+    }
+    for (uint32_t at = 1; node_height(body) != 0 && at + CHILD_BYTES <= len && s->err == 0; at += CHILD_BYTES) {
+        const struct row *from = tree_node(s, hf_load_u64(bytes + at), bytes[0] - 1u);
+        struct step copy = {.row = from ? make_node(s, row_value(from).ptr, from->value_len, 0) : NULL};
+
+        if (!copy.row)
+            return;
+        hf_store_u64(bytes + at, (uint64_t)copy.row->rowid);
+        store_make_room(s, NULL); /* the copies are changed rows, so they stay */
+        tree_copy_below(s, bytes_of(&copy), copy.row->value_len);
+    }
 }
 
 /* ---- invariants ---------------------------------------------------------------------------------- */

@@ -85,6 +85,7 @@ Suite *suite_pause(void);
 Suite *suite_random(void);
 Suite *suite_items(void);
 Suite *suite_orders(void);
+Suite *suite_bulk(void);
 Suite *suite_show(void);
 Suite *suite_long(void);
 Suite *suite_size(void);

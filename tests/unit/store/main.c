@@ -19,6 +19,7 @@ int main(void)
     srunner_add_suite(runner, suite_random());
     srunner_add_suite(runner, suite_items());
     srunner_add_suite(runner, suite_orders());
+    srunner_add_suite(runner, suite_bulk());
     srunner_add_suite(runner, suite_show());
     srunner_add_suite(runner, suite_long());
     srunner_add_suite(runner, suite_size());
