@@ -9,6 +9,7 @@
  *   remote.c     lanes of other nodes' clients
  *   foreign.c    starting a command for another shard
  *   node.c       HF.NODE
+ *   operation.c  the clients of operators' commands
  *   meter.c      samples of the load
  *   rights.c     permission checks where a command takes effect
  *   owner.c      checks that this shard owns the slot of a command

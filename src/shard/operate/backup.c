@@ -12,13 +12,15 @@
  * the live data of that tenant.
  *
  * A backup that is not read for backup_idle_ms is closed, so that a client that has gone or forgot END does not fill
- * the disk. Backup ids start at the wall clock's milliseconds, so that they differ from those of an earlier process. */
+ * the disk. Until then, a client whose connection has broken can resume, unless a new backup needs the place. Backup
+ * ids start at the wall clock's milliseconds, so that they differ from those of an earlier process. */
 #include "acl/tenant_record.h"
 #include "apply/rewrite.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/operation.h"
+#include "dispatch/operation.h"
 #include "export/tenant.h"
 #include "map/map.h"
 #include "operate/internal.h"
@@ -44,6 +46,7 @@ static const char sharded_text[] = "ERR this cluster has several shards or is be
                                    "would lack the data of the others; use holdfast backup --out DIR of this release";
 static const char void_text[] = "TRYAGAIN this node has not kept the restore point: it was not prepared, the pause has "
                                 "expired, a leader has changed, or the database was compacted";
+static const char gone_text[] = "ERR the client has disconnected";
 static const char closing_text[] = "NOLEADER This node is shutting down; start the backup again at another node";
 
 /* Of one READ. A client that makes its connection again may ask before the node knows that the old one is gone. */
@@ -70,6 +73,7 @@ struct backup {
     struct backup *next;
     struct hf_operator *o;
     uint64_t id;
+    uint64_t lane; /* of the last START or READ */
     enum backup_step step;
     struct hf_read_index question; /* consensus' during ASKING */
     uint64_t started_ms;
@@ -143,6 +147,11 @@ static uint64_t total_bytes(const struct backup *b)
 static bool is_idle(const struct backup *b)
 {
     return b->step == OPEN && !b->first;
+}
+
+static bool has_client(const struct backup *b)
+{
+    return hf_dispatcher_has_lane(b->o->dispatcher, b->lane);
 }
 
 static void arm_timer(struct hf_operator *o)
@@ -227,9 +236,11 @@ static void convert(struct backup *b)
     }
 }
 
-/* A split may have begun since START. */
+/* The client may have gone, or a split may have begun, since START. */
 static const char *refusal_of(const struct backup *b, const struct hf_snapshot_reader *reader)
 {
+    if (!has_client(b))
+        return gone_text;
     if (b->request.part != NULL)
         return NULL;
     if (b->point != 0)
@@ -412,6 +423,44 @@ static void on_read_index(struct hf_read_index *question, int rc)
         o->env->timer_start(o->env, &o->backup_wait_timer, rc == 0 ? 0 : WAIT_LOOK_MS);
 }
 
+/* Nobody can resume a backup whose START has no reply yet. Consensus and the workers cannot be interrupted. */
+static void cancel_abandoned(struct hf_operator *o)
+{
+    struct backup *next;
+
+    for (struct backup *b = o->backups; b; b = next) {
+        next = b->next;
+        if (b->step != ASKING && b->step < CONVERTING && !has_client(b) &&
+            (b->step != COPYING || hf_snapshots_cancel(o->snapshots, &b->request)))
+            give_up(b, gone_text);
+    }
+}
+
+static void end_backup(struct backup *b)
+{
+    if (b->first)
+        b->is_ended = true;
+    else
+        free_backup(b);
+}
+
+/* At the limit, it ends the oldest backup whose client has disconnected. */
+static bool make_room(struct hf_operator *o)
+{
+    struct backup *oldest = NULL;
+
+    cancel_abandoned(o);
+    for (struct backup *b = o->backups; b && o->n_backups >= o->config.backups_max; b = b->next)
+        if (b->step == OPEN && !b->is_ended && !has_client(b))
+            oldest = b;
+    if (!oldest)
+        return o->n_backups < o->config.backups_max;
+    HF_LOG_WARN("operate", "closing an abandoned backup", "id=%" PRIu64 " silent_ms=%" PRIu64, oldest->id,
+                o->env->boot_ms(o->env) - oldest->used_ms);
+    end_backup(oldest);
+    return true;
+}
+
 /* Returns NULL if the operation has failed. */
 static struct backup *new_backup(struct hf_operator *o, struct hf_operation *op, enum hf_backup_records records,
                                  uint64_t point, bool is_tenant)
@@ -422,7 +471,7 @@ static struct backup *new_backup(struct hf_operator *o, struct hf_operation *op,
         hf_operation_fail(op, sharded_text);
         return NULL;
     }
-    if (o->n_backups >= o->config.backups_max) {
+    if (!make_room(o)) {
         hf_reply_errorf(&op->reply,
                         "%s %" PRIu32
                         " backups are open on this node, which is the limit: wait until one ends, or use another node",
@@ -433,6 +482,7 @@ static struct backup *new_backup(struct hf_operator *o, struct hf_operation *op,
     b = hf_calloc(1, sizeof *b);
     b->o = o;
     b->op = op;
+    b->lane = hf_operation_lane(op);
     b->id = ++o->last_backup_id;
     b->started_ms = o->env->boot_ms(o->env);
     b->next = o->backups;
@@ -626,6 +676,7 @@ void hf_operate_backup_read(void *data, struct hf_operation *op, uint64_t id, ui
         hf_operation_fail(op, "ERR offset is beyond the end of the copy");
         return;
     }
+    b->lane = hf_operation_lane(op);
     r = hf_calloc(1, sizeof *r);
     r->b = b;
     r->op = op;
@@ -648,10 +699,7 @@ void hf_operate_backup_end(void *data, struct hf_operation *op, uint64_t id)
         hf_operation_fail(op, no_such_backup);
         return;
     }
-    if (b->first)
-        b->is_ended = true;
-    else
-        free_backup(b);
+    end_backup(b);
     arm_timer(o);
     hf_reply_ok(&op->reply);
     hf_operation_done(op);

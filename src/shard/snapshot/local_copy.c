@@ -275,6 +275,8 @@ static void start_preparing(struct copy *c)
 static void go_on_making(struct copy *c)
 {
     c->has_result = false;
+    if (is_part(c) && atomic_load(&c->throttle.is_canceled)) /* the first request is now another one */
+        c->rc = HF_E_CANCELED;
     if (c->rc != 0 && c->rc != HF_E_CANCELED && is_of_live_file(c)) {
         (is_part(c) ? fail_part : fail_copy)(c);
     } else if (c->rc != 0 || !is_wanted(c->s)) {
@@ -740,6 +742,25 @@ void hf_snapshots_copy(struct hf_snapshots *s, struct hf_snapshot_request *req)
     else
         s->requests = req;
     hf_snapshots_poke(s);
+}
+
+bool hf_snapshots_cancel(struct hf_snapshots *s, struct hf_snapshot_request *req)
+{
+    struct hf_snapshot_request *before = s->requests;
+    struct copy *making = hf_copies_making(s);
+
+    while (before != NULL && before != req && before->impl != req)
+        before = before->impl;
+    if (before == NULL)
+        return false;
+    if (before != req)
+        before->impl = req->impl;
+    else
+        s->requests = req->impl;
+    if (before == req && making != NULL && is_part(making))
+        atomic_store(&making->throttle.is_canceled, true);
+    hf_snapshots_poke(s);
+    return true;
 }
 
 bool hf_snapshots_has_held(const struct hf_snapshots *s, uint64_t index)

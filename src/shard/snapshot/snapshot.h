@@ -137,6 +137,8 @@ struct hf_snapshot_request {
     void *impl; /* private */
 };
 void hf_snapshots_copy(struct hf_snapshots *s, struct hf_snapshot_request *req);
+/* Withdraws a request, whose cb is then never called. Returns false if it is too late for that. */
+bool hf_snapshots_cancel(struct hf_snapshots *s, struct hf_snapshot_request *req);
 /* Whether a copy for such requests has the state at this index, so that later commits do not affect it. */
 bool hf_snapshots_has_held(const struct hf_snapshots *s, uint64_t index);
 const struct hf_snapshot_info *hf_snapshot_reader_info(const struct hf_snapshot_reader *r);

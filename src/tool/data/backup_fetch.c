@@ -3,6 +3,7 @@
  * offset. */
 #include "data/backup_fetch.h"
 
+#include "base/crashpoint.h"
 #include "tool/client.h"
 #include "tool/info.h"
 
@@ -357,6 +358,7 @@ bool hf_backup_fetch(struct hf_backup_source *b, uint64_t n, const struct hf_bac
         freeReplyObject(answer);
         if (!is_taken)
             return false;
+        hf_crash_point("backup-chunk");
         outage = (struct hf_tool_outage){0};
         n_attempts = 0;
         hf_tool_progress_step(progress, b->done);
@@ -388,9 +390,16 @@ uint64_t hf_backup_applied_index(const struct hf_tool *tool, const char *node)
     return index;
 }
 
+/* Behind chunks in flight, END would wait for a link that may have stalled. */
 void hf_backup_end(struct hf_backup_source *b)
 {
-    if (b->node_tool.link && !b->node_tool.link->err && b->asked == b->done)
+    char why[256];
+
+    if (b->node_tool.link && !b->node_tool.link->err && b->asked != b->done) {
+        hf_tool_disconnect(&b->node_tool);
+        b->node_tool.link = hf_tool_connect(&b->node_tool, b->node, hf_tool_probe_ms(b->tool), why, sizeof why);
+    }
+    if (b->node_tool.link && !b->node_tool.link->err)
         end_copy(b, b->id);
     hf_tool_disconnect(&b->node_tool);
 }

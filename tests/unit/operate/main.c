@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "command/operation.h"
 #include "consensus/zones.h"
+#include "dispatch/operation.h"
 #include "dispatch/outage.h"
 #include "map/map.h"
 #include "members/members.h"
@@ -228,6 +229,28 @@ void hf_snapshots_copy(struct hf_snapshots *s, struct hf_snapshot_request *req)
 {
     (void)s;
     copies[n_copies++] = req;
+}
+
+static const struct hf_snapshot_request *canceled;
+static uint64_t current_lane, closed_lanes; /* the second has a bit for each */
+
+bool hf_snapshots_cancel(struct hf_snapshots *s, struct hf_snapshot_request *req)
+{
+    (void)s;
+    canceled = req;
+    return true;
+}
+
+uint64_t hf_operation_lane(const struct hf_operation *op)
+{
+    (void)op;
+    return current_lane;
+}
+
+bool hf_dispatcher_has_lane(const struct hf_dispatcher *d, uint64_t lane)
+{
+    (void)d;
+    return (closed_lanes >> lane & 1) == 0;
 }
 
 uint64_t hf_snapshots_free_min(const struct hf_snapshots *s)
@@ -821,6 +844,39 @@ START_TEST(test_backup_limits)
 }
 END_TEST
 
+/* R867 */
+START_TEST(test_backups_of_clients_that_have_gone_give_way)
+{
+    uint64_t resumed, lost;
+
+    begin();
+    resumed = start_backup(&rq[0]);
+    lost = start_backup(&rq[0]);
+    closed_lanes = 1;
+    current_lane = 1;
+    ops->backup_read(ops->data, fresh(&rq[0]), resumed, 0, 1);
+    give_bytes(&readers[0], 0, "x");
+    current_lane = 2;
+    ask_for_copy(&rq[1]);
+    ck_assert_int_eq(rq[1].calls, 0);
+    ops->backup_read(ops->data, fresh(&rq[2]), lost, 0, 1);
+    done(&rq[2], "ERR there is no such backup");
+    ask_for_copy(&rq[2]);
+    done(&rq[2], "ERR 2 backups are open");
+
+    closed_lanes |= 1 << 2; /* while its copy is made */
+    current_lane = 3;
+    ask_for_copy(&rq[2]);
+    done(&rq[1], "ERR the client has disconnected");
+    ck_assert_ptr_eq(canceled, copies[2]);
+    closed_lanes |= 1 << 3;
+    give_copy(3);
+    done(&rq[2], "ERR the client has disconnected");
+    closed_lanes = current_lane = 0;
+    end();
+}
+END_TEST
+
 /* A connection that was made again asks while the node still reads for the old one. */
 START_TEST(test_backup_is_read_one_by_one)
 {
@@ -1345,6 +1401,7 @@ int main(void)
     tcase_add_test(t, test_backup_is_read_and_ended);
     tcase_add_test(t, test_backup_fails_once_the_node_is_faulty);
     tcase_add_test(t, test_backup_limits);
+    tcase_add_test(t, test_backups_of_clients_that_have_gone_give_way);
     tcase_add_test(t, test_backup_waits_for_the_commit);
     tcase_add_test(t, test_backup_waits_for_what_the_leader_committed);
     tcase_add_test(t, test_backup_without_a_leader_fails_unless_it_may_be_stale);
