@@ -214,33 +214,56 @@ static bool copy_records(struct copy *c)
 
 /* ---- the offsets of groups ------------------------------------------------------------------------------- */
 
-/* The name has the arguments of HF.GROUP COMMIT, for an operator whose group had members. An offset that exists was
- * committed during the import. */
-static void copy_offset(struct copy *c, struct hf_slice group, const redisReply *row)
+/* The pending commits. Each name has the arguments of HF.GROUP COMMIT, for an operator whose group had members. */
+struct commits {
+    struct import *im;
+    struct hf_buf names;
+    size_t ends[IMPORT_BATCH_KEYS + 1], n; /* name i is from ends[i] to ends[i + 1] */
+};
+
+/* An offset that exists was committed during the import, or by an earlier attempt of this command. */
+static bool on_committed(void *data, size_t i, redisReply *reply)
 {
-    struct import *im = c->im;
+    const struct commits *p = data;
+    bool exists = hf_tool_is_error(reply, "FENCED");
+
+    if (hf_tool_is_error(reply, NULL) && !exists)
+        import_fail(p->im, IMPORT_OFFSETS, hf_slice(p->names.data + p->ends[i], p->ends[i + 1] - p->ends[i]),
+                    reply->str);
+    else
+        p->im->counts[exists && !p->im->is_repeated ? IMPORT_KEPT : IMPORT_OFFSETS]++;
+    return false;
+}
+
+static void send_commits(struct commits *p)
+{
+    if (p->n != 0)
+        (void)import_run(p->im, on_committed, p);
+    p->n = p->names.len = 0;
+}
+
+static void copy_offset(struct copy *c, struct commits *p, struct hf_slice group, const redisReply *row)
+{
     uint64_t partition = hf_tool_uint(row, "partition"), offset = hf_tool_uint(row, "offset");
-    struct hf_buf name = {0};
+    size_t start = p->names.len;
 
-    hf_buf_put(&name, group.ptr, group.len);
-    hf_buf_printf(&name, " %.*s %" PRIu64 " %" PRIu64, (int)c->to.len, (const char *)c->to.ptr, partition, offset);
-    if (import_decide(im, IMPORT_OFFSETS, hf_buf_slice(&name), false)) {
-        redisReply *reply =
-            import_call(im, WORDS(W("HF.GROUP"), W("COMMIT"), group, c->to, NUMBER(partition), NUMBER(offset),
-                                  W("IFEQ"), W("-1"), W("METADATA"), hf_tool_bytes(hf_tool_field(row, "metadata"))));
-
-        if (hf_tool_is_error(reply, "FENCED")) {
-            im->counts[IMPORT_KEPT]++;
-            freeReplyObject(reply);
-        } else {
-            (void)import_settle(im, IMPORT_OFFSETS, hf_buf_slice(&name), reply);
-        }
+    hf_buf_put(&p->names, group.ptr, group.len);
+    hf_buf_printf(&p->names, " %.*s %" PRIu64 " %" PRIu64, (int)c->to.len, (const char *)c->to.ptr, partition, offset);
+    if (import_decide(c->im, IMPORT_OFFSETS, hf_slice(p->names.data + start, p->names.len - start), false)) {
+        hf_tool_add(&c->im->request,
+                    WORDS(W("HF.GROUP"), W("COMMIT"), group, c->to, NUMBER(partition), NUMBER(offset), W("IFEQ"),
+                          W("-1"), W("METADATA"), hf_tool_bytes(hf_tool_field(row, "metadata"))));
+        p->ends[++p->n] = p->names.len;
     }
-    hf_buf_free(&name);
+    p->names.len = p->ends[p->n];
+    if (p->n == IMPORT_BATCH_KEYS || c->im->request.bytes.len >= IMPORT_SEND_BYTES)
+        send_commits(p);
 }
 
 static bool copy_offsets(struct copy *c)
 {
+    struct commits pending = {.im = c->im};
+
     for (struct hf_reader in = hf_reader(hf_buf_slice(&c->groups));
          hf_reader_left(&in) != 0 && c->im->exit == HF_TOOL_OK;) {
         struct hf_slice group = hf_read_slice(&in);
@@ -248,9 +271,11 @@ static bool copy_offsets(struct copy *c)
                                           WORDS(W("HF.GROUP"), W("OFFSETS"), group, c->from));
 
         for (size_t i = 0; i < offsets->elements; i++)
-            copy_offset(c, group, offsets->element[i]);
+            copy_offset(c, &pending, group, offsets->element[i]);
         freeReplyObject(offsets);
     }
+    send_commits(&pending);
+    hf_buf_free(&pending.names);
     return c->im->exit == HF_TOOL_OK;
 }
 
