@@ -422,6 +422,121 @@ def test_a_full_tenant_is_restored():
         fails("max-bytes", node, *restore)
 
 
+def events_of(node, name):
+    return inside(node, name).call("CONFIG", "GET", "notify-keyspace-events")[1]
+
+
+def rights_of(node, user):
+    return {name: value for name, value in fields_of(node.call("ACL", "GETUSER", user)).items() if name != "passwords"}
+
+
+def test_a_dropped_tenant_returns_with_its_permissions():
+    """R866"""
+    need_crash_points()
+    with Directory() as store, Cluster(1, extra=store.node_options) as c:
+        node = c.leader()
+        start_archive(c, store)
+        shop(node, "acme").call("CONFIG", "SET", "notify-keyspace-events", "Ex")
+        node.call("ACL", "SETUSER", "acme", "-@all", "+get", "(~tmp:* +set)", "request-rate=900")
+        for user in ("reports", "taken"):
+            node.call("ACL", "SETUSER", user, "tenant=acme", "on", ">old", "%R~count", "+@read")
+        create(node, "headless")
+        node.call("ACL", "DELUSER", "headless")
+        before = [rights_of(node, user) for user in ("acme", "reports")]
+        options = ("--at", now(), "--yes", "--tmp", store.scratch, "--password", "new secret")
+        restore = ("tenant", "restore", "acme", *options, *at(node))
+        code, _, errors = tool(*restore)
+        assert code == 2 and "--password" in errors, errors
+        run(node, "drop", "acme", "--yes")
+        node.call("ACL", "SETUSER", "taken", "on", ">own", "+ping")
+
+        with paused_at("tenant-switched", *restore) as finish:
+            assert error_of(node.conn(), "AUTH", "acme", "new secret").startswith("WRONGPASS")
+            code, errors = finish()
+        assert code == 0 and "reports" in errors and "taken" in errors, errors
+        assert [rights_of(node, user) for user in ("acme", "reports")] == before and events_of(node, "acme") == b"xE"
+        for user, password in (("acme", password_of("acme")), ("reports", "old")):
+            assert error_of(node.conn(), "AUTH", user, password).startswith("WRONGPASS")
+        node.conn().call("AUTH", "taken", "own")
+        conn = node.conn()
+        conn.call("AUTH", "acme", "new secret")
+        assert conn.call("GET", "count") == b"1" and error_of(conn, "DEL", "count").startswith("NOPERM")
+        succeed(*restore)
+
+        conn = node.conn()
+        run(node, "drop", "headless", "--yes")
+        run(node, "restore", "headless", *options)
+        conn.call("AUTH", "headless", "new secret")
+        assert error_of(conn, "GET", "k").startswith("NOPERM")
+
+
+def test_a_copy_keeps_the_keyspace_events():
+    with Cluster(1) as c:
+        node, path = c.leader(), f"{c.dir}/export"
+        node.call("CONFIG", "SET", "notify-keyspace-events", "KA")
+        for name in ("acme", "plain"):
+            create(node, name)
+        login(node, "acme").call("CONFIG", "SET", "notify-keyspace-events", "Ex")
+        run(node, "create", "copy", "--from", "acme")
+        run(node, "create", "plain-copy", "--from", "plain")
+        run(node, "export", "acme", "--out", path)
+        run(node, "import", "imported", path, "--password", password_of("imported"))
+        run(node, "import", "plain", path)
+        assert login(node, "imported").call("DBSIZE") == 0
+        assert [events_of(node, name) for name in ("copy", "imported", "plain-copy", "plain")] == [b"xE"] * 2 + [b""] * 2
+
+
+def test_a_selection_of_nothing_changes_nothing():
+    """R868"""
+    with Cluster(1) as c:
+        node, path = c.leader(), f"{c.dir}/backup"
+        open_shop(node.conn())
+        node.call("SQL.DATABASE", "CREATE", "empty")
+        succeed("backup", *at(node), "--out", path)
+        succeed("export", path, "--rdb", f"{c.dir}/dump.rdb")
+        conn = shop(node, "acme")
+        for source in ((path, "--match", "typo*"), (path, "--match", "typo*", "--topic", "orders"),
+                       (path, "--topic", "typo*"), (path, "--sql-database", "typo"), (path, "--sql-database", "empty"),
+                       (path, "--table", "typo"), (path, "--database", 3), (path, "--functions"),
+                       (f"{c.dir}/dump.rdb", "--match", "typo*")):
+            fails("acme is unchanged", node, "import", "acme", *source, "--yes")
+        fails("new was not created", node, "import", "new", path, "--match", "typo*")
+        assert count_orders(conn) == 1 and [row["staged"] for row in run(node, "list")] == [0]
+
+
+def test_interrupted_exports_block_no_backup():
+    """R867"""
+    need_crash_points()
+    with Cluster(1) as c:
+        node = c.leader()
+        shop(node, "acme").call("SET", "large", os.urandom(2000000))
+        for command in (("tenant", "export", "acme"), ("backup",)):
+            with paused_at("backup-chunk", *command, "--out", f"{c.dir}/stopped", *at(node)) as finish:
+                assert node.counter("backups_open") == 1 and finish(signal.SIGINT)[0] == 1
+            wait_for("the end of the copy", lambda: node.counter("backups_open") == 0)
+        for _ in range(3):
+            with paused_at("backup-chunk", "tenant", "export", "acme", "--out", f"{c.dir}/killed", *at(node)):
+                pass
+        succeed("backup", *at(node), "--out", f"{c.dir}/backup")
+
+
+def test_offsets_are_copied_in_batches():
+    with Cluster(1) as c:
+        node = c.leader()
+        create(node, "acme")
+        conn = login(node, "acme")
+        conn.call("HF.TOPIC", "CREATE", "t", "PARTITIONS", 50)
+        commits = [("HF.GROUP", "COMMIT", f"g{g}", "t", p, 0, "METADATA", f"{g}.{p}")
+                   for g in range(50) for p in range(50)]
+        conn.raw(b"".join(conn.encode(*commit) for commit in commits))
+        assert not any(isinstance(conn.read(), ReplyError) for _ in commits)
+        before = int(node.info()["raft_applied_index"])
+        assert run(node, "create", "copy", "--from", "acme")["group_offsets"] == len(commits)
+        assert int(node.info()["raft_applied_index"]) - before < len(commits) // 2
+        rows = inside(node, "copy").call("HF.GROUP", "OFFSETS", "g49")
+        assert {fields_of(row)["metadata"] for row in rows} == {f"49.{p}" for p in range(50)}
+
+
 def test_no_offset_is_used_twice():
     """R626, R651"""
     with Cluster(1) as c, concurrent.futures.ThreadPoolExecutor() as pool:
@@ -667,7 +782,9 @@ if __name__ == "__main__":
                test_an_export_has_all_of_one_tenant_and_nothing_else, test_copies_under_load_have_one_instant,
                test_a_failed_import_changes_nothing, test_moving_in, test_an_interrupted_copy_is_repeated,
                test_the_later_of_two_imports_wins, test_a_full_tenant_is_restored, test_no_offset_is_used_twice,
-               test_dropped_tenants_of_a_crowded_slot_share_a_bounded_gap,
+               test_a_dropped_tenant_returns_with_its_permissions, test_a_copy_keeps_the_keyspace_events,
+               test_a_selection_of_nothing_changes_nothing, test_interrupted_exports_block_no_backup,
+               test_offsets_are_copied_in_batches, test_dropped_tenants_of_a_crowded_slot_share_a_bounded_gap,
                test_lost_replies, test_failover_during_a_copy, test_restores_across_a_split_a_restore_and_a_drop,
                test_a_dead_shard, test_an_import_needs_the_switch_in_its_own_shard, test_an_older_member,
                test_a_full_disk_refuses_an_export, test_a_large_tenant])

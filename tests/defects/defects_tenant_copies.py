@@ -88,8 +88,7 @@ defect("stage-limits-live-tenant", "R653", "STAGE sets the limits of a tenant th
        case="cluster/tenant_tool test_the_later_of_two_imports_wins")
 
 defect("switch-is-not-confirmed", "R654", "an import succeeds while the tenant's shard still serves the old realm",
-       (REPLACE, "if (r->before.realm == 0 || tenant_await",
-        "if (r->before.realm == 0 || $switch-is-not-confirmed || tenant_await"),
+       (REPLACE, "if (tenant_await", "if ($switch-is-not-confirmed || tenant_await"),
        case="cluster/tenant_tool test_an_import_needs_the_switch_in_its_own_shard")
 
 defect("sender-lacks-tenant", "R675", "the sender of an entry does not name the tenant",

@@ -184,7 +184,8 @@ static int copy_pages(struct hf_extraction *x, uint64_t realm)
 
 /* ---- the tenant ------------------------------------------------------------------------------------------ */
 
-static int find_realm(struct hf_extraction *x, const char *name, uint64_t *realm)
+/* Finds the realm, and copies the only setting that a tenant has. */
+static int read_record(struct hf_extraction *x, const char *name, uint64_t *realm)
 {
     struct hf_tenant_record record;
 
@@ -197,13 +198,15 @@ static int find_realm(struct hf_extraction *x, const char *name, uint64_t *realm
         return HF_E_NOENT;
     }
     *realm = record.realm;
+    if (*record.limits.events)
+        hf_store_setting_put(x->to, hf_slice_str(HF_EXPORT_EVENTS), hf_slice_str(record.limits.events));
     return 0;
 }
 
 int hf_export_past_tenant(struct hf_extraction *x, const char *name)
 {
     uint64_t realm = 0;
-    int err = find_realm(x, name, &realm);
+    int err = read_record(x, name, &realm);
 
     if (err != 0)
         return err;

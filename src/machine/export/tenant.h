@@ -5,6 +5,9 @@
 
 #include "inspect/extract.h"
 
+/* The tenant's notify-keyspace-events is stored as that of a cluster. */
+#define HF_EXPORT_EVENTS "config.notify-keyspace-events"
+
 /* The `fill` of a struct hf_extract_spec. Returns HF_E_NOENT without a usable tenant of this name, and HF_E_AGAIN if
  * the state does not serve its slot. */
 int hf_export_tenant(struct hf_extraction *x, const char *name);

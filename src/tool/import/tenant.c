@@ -179,13 +179,25 @@ static int open_data(struct import *im, const struct hf_import_tenant *t, struct
 
 /* ---- the realm ------------------------------------------------------------------------------------------- */
 
-static int stage(const struct hf_import_tenant *t, const char *name, const struct import_source *s)
+static int stage(struct hf_import_tenant *t, const char *name, const struct import_source *s)
 {
     struct hf_tenant_record record;
     struct hf_realm_note note;
+    struct hf_slice text;
 
+    if (s->store && hf_export_is_of_tenant(s->store) && hf_store_setting_get(s->store, W(HF_EXPORT_EVENTS), &text))
+        snprintf(t->events, sizeof t->events, "%.*s", (int)text.len, (const char *)text.ptr);
     if (!s->store || hf_store_entered(s->store) == 0 || !hf_tenant_record_get(s->store, W(name), &record))
         return t->stage(t->data, NULL, NULL);
+    snprintf(t->events, sizeof t->events, "%s", record.limits.events);
+    for (struct hf_reader in = hf_reader(record.users); hf_reader_left(&in) != 0 && !in.failed;) {
+        struct hf_slice user = hf_read_slice(&in);
+
+        if (hf_store_user_get(s->store, user, &text)) {
+            hf_buf_put_slice(&t->users, user);
+            hf_buf_put_slice(&t->users, text);
+        }
+    }
     (void)hf_realm_note(s->store, record.realm, &note);
     return t->stage(t->data, &record.limits, &note);
 }
@@ -264,6 +276,20 @@ static void take_counts(struct hf_import_tenant *t, const struct import *im)
     t->sql_bytes = im->sql_bytes;
 }
 
+/* A mistyped selection must not empty the tenant. Topics, tables and SQL databases are checked where they are read. */
+static int check_selection(const struct hf_import_selection *s, const struct import *im)
+{
+    uint64_t n = im->sql_bytes;
+
+    for (int kind = 0; kind < IMPORT_RECORDS; kind++)
+        n += im->counts[kind];
+    if (s->key_patterns.len != 0 && im->counts[IMPORT_KEYS] == 0)
+        return hf_tool_fail(HF_TOOL_FAILED, "the source has no key that --match selects");
+    if (hf_import_is_selective(s) && n == 0)
+        return hf_tool_fail(HF_TOOL_FAILED, "the source has nothing that the options select");
+    return HF_TOOL_OK;
+}
+
 int hf_import_tenant(struct hf_tool *tool, struct hf_import_tenant *t)
 {
     struct request r = {.from = t->from, .replay = t->replay, .operand.input.tmp = t->replay.tmp};
@@ -284,6 +310,8 @@ int hf_import_tenant(struct hf_tool *tool, struct hf_import_tenant *t)
         code = stage(t, r.plan.tenant, &source);
     if (code == HF_TOOL_OK)
         code = fill(&im, &r, &source);
+    if (code == HF_TOOL_OK)
+        code = check_selection(&t->selection, &im);
     if (im.exit != HF_TOOL_OK && *r.again && r.from.at)
         hf_tool_error("to repeat this for the same moment, select it with %s", r.again);
     take_counts(t, &im);

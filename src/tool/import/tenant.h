@@ -34,6 +34,10 @@ struct hf_import_tenant {
     int (*stage)(void *data, const struct hf_tenant_limits *limits, const struct hf_realm_note *note);
     void *data;
 
+    /* Set before `stage`. The caller frees the buffer. */
+    struct hf_buf users; /* of the tenant in a cluster's state: names and rules, each as by hf_buf_put_slice */
+    char events[16];     /* notify-keyspace-events of that tenant, or of an export */
+
     /* Results. */
     uint64_t n_keys, n_libraries, n_topics, n_records, n_offsets, n_rows, sql_bytes;
 };

@@ -69,6 +69,7 @@ int tenant_list(struct tenant_call *c);
 
 /* ---- login.c --------------------------------------------------------------------------------------------- */
 
+int tenant_generate_password(char out[2 * TENANT_PASSWORD_BYTES + 1]);
 /* Generates c->password unless it is set. */
 int tenant_choose_password(struct tenant_call *c);
 bool tenant_accepts_password(const struct tenant_call *c);
@@ -78,6 +79,15 @@ void tenant_put_login(const struct tenant_call *c, struct hf_buf *out);
 void tenant_report_password(const struct tenant_call *c);
 /* Gets a setting of the connected node, or "" if it cannot be read. */
 void tenant_get_setting(struct hf_tool *tool, const char *name, char out[HF_TOOL_SERVER_SIZE]);
+
+/* ---- users.c --------------------------------------------------------------------------------------------- */
+
+/* While a dropped tenant is staged: creates its users, except the one that has its name. */
+int tenant_restore_other_users(const struct tenant_call *c);
+/* Appends the rules of that one, unless they are those of a new tenant's user. */
+void tenant_find_rules(const struct tenant_call *c, struct hf_buf *out);
+/* After the switch has created the tenant: sets notify-keyspace-events, and then any such rules with c->password. */
+int tenant_settle(const struct tenant_call *c, struct hf_slice rules);
 
 /* ---- replace.c ------------------------------------------------------------------------------------------- */
 

@@ -8,17 +8,22 @@
 #include <ctype.h>
 #include <sys/random.h>
 
-int tenant_choose_password(struct tenant_call *c)
+int tenant_generate_password(char out[2 * TENANT_PASSWORD_BYTES + 1])
 {
     uint8_t bytes[TENANT_PASSWORD_BYTES];
 
-    if (c->password)
-        return HF_TOOL_OK;
     if (getrandom(bytes, sizeof bytes, 0) != (ssize_t)sizeof bytes)
         return hf_tool_fail(HF_TOOL_FAILED, "cannot get random bytes");
-    hf_format_hex(c->generated, bytes, sizeof bytes);
-    c->password = c->generated;
+    hf_format_hex(out, bytes, sizeof bytes);
     return HF_TOOL_OK;
+}
+
+int tenant_choose_password(struct tenant_call *c)
+{
+    if (c->password)
+        return HF_TOOL_OK;
+    c->password = c->generated;
+    return tenant_generate_password(c->generated);
 }
 
 void tenant_report_password(const struct tenant_call *c)

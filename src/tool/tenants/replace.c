@@ -12,10 +12,13 @@
 struct replacement {
     struct tenant_call *c;
     const char *verb;
-    bool revives;      /* an absent tenant gets the limits that it had in the source */
+    bool revives;      /* an absent tenant gets the limits and users that it had in the source */
     bool is_overtaken; /* the live realm has changed while the source was opened */
     struct tenant_state before;
     uint64_t realm; /* the staged one; 0 = none yet */
+    /* R866: the switch creates a user with all permissions. If that must get other rules, nobody can log in before. */
+    struct hf_buf rules;
+    char unknown_password[2 * TENANT_PASSWORD_BYTES + 1];
 };
 
 /* The server checks this too, but only after the source has been opened. */
@@ -79,6 +82,11 @@ static int stage(void *data, const struct hf_tenant_limits *limits, const struct
         return code;
     if (r->realm == 0)
         return hf_tool_fail(HF_TOOL_FAILED, "the reply to HF.TENANT STAGE is malformed");
+    if (r->revives && now.realm == 0 && limits) {
+        tenant_find_rules(c, &r->rules);
+        code = tenant_generate_password(r->unknown_password);
+        code = code == HF_TOOL_OK ? tenant_restore_other_users(c) : code;
+    }
     hf_tool_use_tenant(c->tool, c->name, r->realm);
     hf_crash_point("tenant-staged");
     return code;
@@ -112,6 +120,7 @@ static void report_failure(const struct replacement *r)
 static int switch_realm(const struct replacement *r, uint64_t receipt)
 {
     const struct tenant_call *c = r->c;
+    const char *password = r->rules.len != 0 ? r->unknown_password : c->password;
     bool is_new = r->before.realm == 0;
     const struct hf_slice words[] = {W("HF.TENANT"),
                                      W("SWITCH"),
@@ -119,7 +128,7 @@ static int switch_realm(const struct replacement *r, uint64_t receipt)
                                      NUMBER(r->before.realm),
                                      NUMBER(r->realm),
                                      NUMBER(receipt),
-                                     W(is_new ? c->password : "")};
+                                     W(is_new ? password : "")};
     struct tenant_state now;
     int code;
 
@@ -140,7 +149,10 @@ static int switch_realm(const struct replacement *r, uint64_t receipt)
     hf_tool_error(
         "the tenant may have the new data: see whether `holdfast tenant list --json` shows the realm %" PRIu64,
         r->realm);
-    tenant_report_password(c);
+    if (r->rules.len != 0 || (is_new && *c->import.events))
+        hf_tool_error("if so, it is incomplete: drop it, and repeat the command");
+    else
+        tenant_report_password(c);
     return HF_TOOL_NO_ANSWER;
 }
 
@@ -149,7 +161,7 @@ static int confirm_switch(const struct replacement *r)
 {
     const struct tenant_call *c = r->c;
 
-    if (r->before.realm == 0 || tenant_await_end_of_realm(c->tool, c->name, r->before.realm))
+    if (tenant_await_end_of_realm(c->tool, c->name, r->before.realm))
         return HF_TOOL_OK;
     return hf_tool_fail(HF_TOOL_NO_ANSWER,
                         "the shard of the tenant may still serve the old data, and will discard it with all further "
@@ -212,11 +224,13 @@ static int replace(struct replacement *r)
     else if (r->realm != 0)
         give_up(r);
     if (code == HF_TOOL_OK)
-        code = confirm_switch(r);
+        code = r->before.realm != 0 ? confirm_switch(r) : tenant_settle(c, hf_buf_slice(&r->rules));
     if (code == HF_TOOL_OK)
         print_result(r);
     else if (code != HF_TOOL_NO_ANSWER)
         report_failure(r);
+    hf_buf_free(&r->rules);
+    hf_buf_free(&c->import.users);
     return code;
 }
 
@@ -228,6 +242,20 @@ int tenant_copy(struct tenant_call *c)
     if (r.before.realm != 0)
         return hf_tool_fail(HF_TOOL_FAILED, "tenant '%s' already exists", c->name);
     return code == HF_TOOL_OK ? replace(&r) : code;
+}
+
+/* The users of an existing tenant stay as they are. The repetition of a command finds its own password. */
+static int look_up(struct replacement *r)
+{
+    const struct tenant_call *c = r->c;
+    int code = tenant_look_up(c->tool, c->name, &r->before);
+
+    if (r->before.realm == 0 || !c->password || tenant_accepts_password(c))
+        return code;
+    return hf_tool_fail(HF_TOOL_USAGE,
+                        "--password is for a tenant that this command creates, and the tenant %s exists; ACL SETUSER "
+                        "changes its password, and -a gives your own",
+                        c->name);
 }
 
 static bool is_confirmed(const struct replacement *r)
@@ -244,9 +272,9 @@ int tenant_import(struct tenant_call *c)
 {
     struct replacement r = {.c = c, .verb = "Imported"};
     uint64_t bytes = 0;
-    int code = tenant_look_up(c->tool, c->name, &r.before);
+    int code = look_up(&r);
 
-    if (r.before.realm != 0)
+    if (code == HF_TOOL_OK && r.before.realm != 0)
         code = tenant_measure(c->tool, c->name, &bytes);
     if (code != HF_TOOL_OK)
         return code;
@@ -256,7 +284,7 @@ int tenant_import(struct tenant_call *c)
 int tenant_restore(struct tenant_call *c)
 {
     struct replacement r = {.c = c, .verb = "Restored", .revives = true};
-    int code = tenant_look_up(c->tool, c->name, &r.before);
+    int code = look_up(&r);
 
     c->import.other = c->name;
     if (code != HF_TOOL_OK)

@@ -25,8 +25,8 @@ static void print_help(void)
            "import and restore create the tenant if it is absent. Otherwise its users and limits stay; its\n"
            "connections, locks, leases and sessions end, and what it has written meanwhile is lost. The new data\n"
            "appears at once or not at all, so an interrupted command can be run again.\n\n"
-           "      --password TEXT         with create: the tenant's password (default: a random one). Use -a for\n"
-           "                              your own\n"
+           "      --password TEXT         the password of a tenant that create, import or restore creates (default:\n"
+           "                              a random one). Use -a for your own\n"
            "      --from TENANT           the tenant to copy, or the one to import from a backup or an archive\n"
            "      --from-root             import data that belongs to no tenant. This is the default if the source\n"
            "                              has no tenants, or if you select a part and NAME has no data there\n"
@@ -117,8 +117,6 @@ static int run_create(struct tenant_call *c)
 {
     unsigned given = given_groups(c);
 
-    if (c->password && !*c->password)
-        return hf_tool_fail(HF_TOOL_USAGE, "the password must not be empty");
     if ((given & STORED) && !(given & FROM))
         return hf_tool_fail(HF_TOOL_USAGE, "--from must name the tenant to copy");
     if ((given & (ARCHIVE | KEY)) && !(given & MOMENT))
@@ -155,10 +153,12 @@ static int run_command(struct tenant_call *c, const struct command *k)
         fprintf(stderr, "usage: holdfast tenant %s %s (see --help)\n", k->name, k->usage);
         return HF_TOOL_USAGE;
     }
-    if (c->password && k->run != run_create) {
+    if (c->password && k->run != run_create && k->run != tenant_import && k->run != tenant_restore) {
         c->tool->password = c->password;
         c->password = NULL;
     }
+    if (c->password && !*c->password)
+        return hf_tool_fail(HF_TOOL_USAGE, "the password must not be empty");
     if ((k->n_min != 0 && !hf_tool_check_tenant(c->name)) ||
         (c->import.other && !hf_tool_check_tenant(c->import.other)) || hf_moment_check(&c->import.from) != HF_TOOL_OK ||
         !hf_tool_default_server(c->tool))

@@ -1,0 +1,20 @@
+"""What a restore or an import gives a tenant, and the changes of whole tree nodes."""
+from defects import defect, exempt
+
+BULK = "src/storage/store/bulk.c"
+
+defect("bulk-changes-at-level-7", "R865", "COPY counts less work than the last release does for the same entry",
+       (BULK, "hf_store_level(s) >= LEVEL_OF_BULK ?", "hf_store_level(s) >= LEVEL_OF_BULK || $bulk-changes-at-level-7 ?"),
+       case="test_store test_bulk_changes_need_level_8")
+
+defect("restored-user-is-open", "R866", "the password of a restored tenant works while its user has all permissions",
+       ("src/tool/tenants/replace.c", "r->rules.len != 0 ? r->unknown_password",
+        "r->rules.len != 0 && !$restored-user-is-open ? r->unknown_password"),
+       case="cluster/tenant_tool test_a_dropped_tenant_returns_with_its_permissions")
+
+exempt("R867", "it concerns only whether a backup can begin")
+
+defect("empty-selection-goes-live", "R868", "an import whose pattern matches nothing empties the tenant",
+       ("src/tool/import/tenant.c", "    if (code == HF_TOOL_OK)\n        code = check_selection(",
+        "    if (code == HF_TOOL_OK && !$empty-selection-goes-live)\n        code = check_selection("),
+       case="cluster/tenant_tool test_a_selection_of_nothing_changes_nothing")
