@@ -31,6 +31,24 @@ def test_differences_of_any_sizes():
             assert conn.call("SDIFFSTORE", "to", "s0", *others, "s0") == 0
 
 
+def steps_of(node, *command):
+    before = node.counter("work_steps_total")
+    node.call(*command)
+    return node.counter("work_steps_total") - before
+
+
+def test_the_work_is_linear():
+    n = 10000
+    with Cluster(1) as c:
+        node = c.leader()
+        add(node, "large", range(n))
+        node.call("EVAL", "for i = 1, 2000 do redis.call('SADD', i, 'x' .. i) end", 0)
+        for command in (("SDIFFSTORE", "to"), ("ZDIFFSTORE", "z", 2001), ("SINTERSTORE", "none")):
+            assert steps_of(node, *command, "large", *range(1, 2001)) < 500 * n, command
+        assert steps_of(node, "COPY", "z", "y") < 30 * n
+        assert steps_of(node, "ZREMRANGEBYRANK", "y", 1, -2) < 30 * n
+
+
 def test_ranges_and_copies_in_a_tenant():
     with Cluster(3) as c:
         node = c.leader()
@@ -55,4 +73,4 @@ def test_ranges_and_copies_in_a_tenant():
 
 
 if __name__ == "__main__":
-    run_tests([test_differences_of_any_sizes, test_ranges_and_copies_in_a_tenant])
+    run_tests([test_differences_of_any_sizes, test_the_work_is_linear, test_ranges_and_copies_in_a_tenant])

@@ -440,6 +440,7 @@ def test_a_dropped_tenant_returns_with_its_permissions():
         node.call("ACL", "SETUSER", "acme", "-@all", "+get", "(~tmp:* +set)", "request-rate=900")
         for user in ("reports", "taken"):
             node.call("ACL", "SETUSER", user, "tenant=acme", "on", ">old", "%R~count", "+@read")
+        run(node, "limit", "acme", "--max-steps", 7000000)
         create(node, "headless")
         node.call("ACL", "DELUSER", "headless")
         before = [rights_of(node, user) for user in ("acme", "reports")]
@@ -458,6 +459,7 @@ def test_a_dropped_tenant_returns_with_its_permissions():
         for user, password in (("acme", password_of("acme")), ("reports", "old")):
             assert error_of(node.conn(), "AUTH", user, password).startswith("WRONGPASS")
         node.conn().call("AUTH", "taken", "own")
+        assert info(node, "acme")["max-steps"] == 7000000
         conn = node.conn()
         conn.call("AUTH", "acme", "new secret")
         assert conn.call("GET", "count") == b"1" and error_of(conn, "DEL", "count").startswith("NOPERM")

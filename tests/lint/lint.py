@@ -163,8 +163,8 @@ PUBLIC = {
     "datadir": "configuration convert damaged identity offline repairs",
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
-    "store": "hold items lease_keys long lost_triggers meter page_set page_sizes pages pause realm_grants realm_pages "
-             "page_history realm_garbage "
+    "store": "bulk hold items lease_keys long lost_triggers meter page_set page_sizes pages pause realm_grants "
+             "realm_pages page_history realm_garbage "
              "realms redo rewrite runs sample scatter settings size subscribers usage users verify watch realm_changes",
     "records": "owner remote",
     "dialect": "complaints computed dialect missing",
@@ -194,7 +194,7 @@ PUBLIC = {
     "archiver": "metrics",
     "distributor": "holder",
     "broker": "agenda names stale",
-    "dispatch": "delay foreign imports growth meter node outage realm space",
+    "dispatch": "delay foreign imports growth meter node operation outage realm space",
     "mesh": "follow outage realms view",
     "route": "collect realm",
     "integrity": "compare heal scrub",

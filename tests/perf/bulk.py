@@ -24,7 +24,7 @@ ADD = {"zset": ("ZADD", lambda i: (i, f"m{i:07}")), "lex": ("ZADD", lambda i: (0
        "list": ("RPUSH", lambda i: (f"m{i:07}",))}
 
 
-def rows(n):
+def cases(n):
     """The name, the source and the command, which finds a copy of the source in `k`."""
     small = [f"small{i}" for i in range(SMALL_SETS)]
     return [*((f"COPY {kind}", kind, ("COPY", "k", "to")) for kind in ("zset", "hash", "set", "list")),
@@ -56,7 +56,7 @@ def measure(conn, pid, thread, settle, kind, command):
 
 def compare(servers, options):
     print("| Command | Redis | Holdfast | Ratio |\n| --- | ---: | ---: | ---: |")
-    for name, kind, command in rows(options.elements):
+    for name, kind, command in cases(options.elements):
         if options.names and not any(part in name for part in options.names):
             continue
         for conn, *_ in servers:
