@@ -1,6 +1,6 @@
 /* fake_size.c: store/size.h for the model in fake_store.c, and what commands use of sample.h, scatter.h and usage.h.
  * Unlike the real store, it counts the gaps of long strings. */
-#include "store/items.h"
+#include "store/bulk.h"
 #include "store/meter.h"
 #include "store/sample.h"
 #include "store/scatter.h"
@@ -113,4 +113,24 @@ uint64_t hf_store_steps_left(const struct hf_store *s)
 {
     (void)s;
     return UINT64_MAX;
+}
+
+/* The model has no tree nodes. */
+bool hf_store_items_copy(struct hf_store *s, struct hf_slice from, struct hf_slice to, uint64_t version)
+{
+    (void)s;
+    (void)from;
+    (void)to;
+    (void)version;
+    return false;
+}
+
+bool hf_store_scores_cut(struct hf_store *s, struct hf_slice key, uint64_t version, uint64_t rank, uint64_t n)
+{
+    (void)s;
+    (void)key;
+    (void)version;
+    (void)rank;
+    (void)n;
+    return false;
 }

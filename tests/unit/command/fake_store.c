@@ -1,6 +1,5 @@
 /* fake_store.c: implements store.h on a sorted array. This is the reference model for the real store and the command
  * handlers, simple enough to verify by reading. It implements only what commands use. */
-#include "store/bulk.h"
 #include "store/hold.h"
 #include "store/items.h"
 #include "store/long.h"
@@ -1109,25 +1108,6 @@ bool hf_store_item_put(struct hf_store *s, struct hf_slice key, enum hf_type typ
     }
     insert_item(r, i, &new_item);
     return !is_there;
-}
-
-bool hf_store_items_copy(struct hf_store *s, struct hf_slice from, struct hf_slice to, uint64_t version)
-{
-    (void)s;
-    (void)from;
-    (void)to;
-    (void)version;
-    return false;
-}
-
-bool hf_store_scores_cut(struct hf_store *s, struct hf_slice key, uint64_t version, uint64_t rank, uint64_t n)
-{
-    (void)s;
-    (void)key;
-    (void)version;
-    (void)rank;
-    (void)n;
-    return false;
 }
 
 bool hf_store_item_del(struct hf_store *s, struct hf_slice key, uint64_t version, struct hf_slice name)
