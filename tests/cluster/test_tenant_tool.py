@@ -509,8 +509,10 @@ def test_a_selection_of_nothing_changes_nothing():
 def test_interrupted_exports_block_no_backup():
     """R867"""
     need_crash_points()
-    with Cluster(1) as c:
-        node = c.leader()
+    c = Cluster(1)
+    node, hold = c.nodes[0], pathlib.Path(c.dir, "copy-part")
+    node.env.update(HOLDFAST_HOLD_DIR=c.dir)
+    with c:
         shop(node, "acme").call("SET", "large", os.urandom(2000000))
         for command in (("tenant", "export", "acme"), ("backup",)):
             with paused_at("backup-chunk", *command, "--out", f"{c.dir}/stopped", *at(node)) as finish:
@@ -520,6 +522,19 @@ def test_interrupted_exports_block_no_backup():
             with paused_at("backup-chunk", "tenant", "export", "acme", "--out", f"{c.dir}/killed", *at(node)):
                 pass
         succeed("backup", *at(node), "--out", f"{c.dir}/backup")
+
+        shop(node, "other")
+        hold.touch()
+        gone, kept, started = node.conn(), node.conn(), node.counter("backups_total")
+        client = gone.call("CLIENT", "ID")
+        gone.send("HF.BACKUP", "START", "TENANT", "acme")
+        wait_for("the copy to begin", lambda: hold.stat().st_size)
+        gone.close()
+        wait_for("the end of the client", lambda: not node.call("CLIENT", "LIST", "ID", client))
+        kept.send("HF.BACKUP", "START", "TENANT", "other")
+        wait_for("the next request", lambda: b"hf.backup" in node.call("CLIENT", "LIST"))
+        hold.unlink()
+        assert fields_of(kept.read())["bytes"] < 1000000 and node.counter("backups_total") == started + 1
 
 
 def test_offsets_are_copied_in_batches():

@@ -17,6 +17,7 @@
 #include "snapshot/internal.h"
 
 #include "base/assert.h"
+#include "base/crashpoint.h"
 #include "base/log.h"
 
 #include <inttypes.h>
@@ -121,6 +122,7 @@ static void extract_run(struct hf_job *job)
 {
     struct copy *c = job->data;
 
+    hf_crash_point("copy-part");
     c->rc = hf_store_hold_extract(c->hold, c->path, &c->part, &c->throttle, c->why, sizeof(c->why));
     c->is_clean = c->rc == 0;
     if (c->rc == 0)
