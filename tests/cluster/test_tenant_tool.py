@@ -525,12 +525,14 @@ def test_interrupted_exports_block_no_backup():
 
         shop(node, "other")
         hold.touch()
-        gone, kept, started = node.conn(), node.conn(), node.counter("backups_total")
-        client = gone.call("CLIENT", "ID")
-        gone.send("HF.BACKUP", "START", "TENANT", "acme")
-        wait_for("the copy to begin", lambda: hold.stat().st_size)
-        gone.close()
-        wait_for("the end of the client", lambda: not node.call("CLIENT", "LIST", "ID", client))
+        kept, started = node.conn(), node.counter("backups_total")
+        with subprocess.Popen([HOLDFAST, "tenant", "export", "acme", "--out", f"{c.dir}/killed", *map(str, at(node))],
+                              env=CLEAN) as process:
+            try:
+                wait_for("the copy to begin", lambda: hold.stat().st_size)
+            finally:
+                process.kill()
+        wait_for("the end of its connection", lambda: b"hf.backup" not in node.call("CLIENT", "LIST"))
         kept.send("HF.BACKUP", "START", "TENANT", "other")
         wait_for("the next request", lambda: b"hf.backup" in node.call("CLIENT", "LIST"))
         hold.unlink()

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <time.h>
 
 /* The size of a chunk adapts so that its transfer takes about CHUNK_MS. The chunks in flight take
@@ -189,6 +190,10 @@ bool hf_backup_start(struct hf_backup_source *b, struct hf_backup_info *info, ch
         return false;
     }
     set_timeout(b->node_tool.link, timeout_ms);
+    /* However this process ends, the node gets a reset. After an orderly close, it would assume that its reply is still
+     * awaited, and keep the copy. */
+    (void)setsockopt(b->node_tool.link->fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1},
+                     sizeof(struct linger));
     reply = redisCommand(b->node_tool.link, "INFO raft");
     if (reply && reply->type == REDIS_REPLY_STRING) {
         hf_info_text(reply, "raft_cluster_id", info->cluster_id, sizeof info->cluster_id);
