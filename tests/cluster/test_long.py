@@ -2,14 +2,18 @@
 """Answers that take long: they are of one moment, whatever is written meanwhile, in the order of their pipeline, and
 they let others use the state.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_long.py [part of a test's name ...]"""
+import contextlib
 import os
 import threading
 
-from harness import Cluster, Conn, run_tests, wait_for
+import tenants
+from harness import Cluster, Conn, ReplyError, run_tests, wait_for
+from replies import error_of
 
 MEMBERS = int(os.environ.get("HF_TEST_MEMBERS", "60000"))  # a multiple of AT_ONCE
 AT_ONCE = 5000
 ROUNDS = 3
+STEPS_MIN = 5000000
 
 
 def fill(node):
@@ -134,6 +138,66 @@ def test_a_long_read_elsewhere_leaves_writes_in_their_database():
         assert leader.call("DBSIZE") == n[0]
         c.same_digest()
         conn.close()
+
+
+@contextlib.contextmanager
+def repeating(conn, *words):
+    stopping = threading.Event()
+
+    def repeat():
+        while not stopping.is_set():
+            conn.call(*words)
+
+    thread = threading.Thread(target=repeat)
+    thread.start()
+    try:
+        yield
+    finally:
+        stopping.set()
+        thread.join()
+
+
+def test_only_work_without_a_pause_has_the_limit_of_steps():
+    with Cluster(1) as c:
+        node = c.node(1)
+        tenants.create(node, "slow", "MAX-STEPS", STEPS_MIN)
+        tenants.create(node, "other")
+        conn = tenants.login(node, "slow")
+        keys = [f"key:{i}" for i in range(400)] * 1000
+        conn.call("SET", keys[0], 0)
+        for i in range(0, 200000, AT_ONCE):
+            conn.call("RPUSH", "list", *range(i, i + AT_ONCE))
+
+        def read(*words):
+            before = node.counter("work_steps_total")
+            reply = conn.call(*words)
+            steps = node.counter("work_steps_total") - before
+            assert steps > STEPS_MIN, steps
+            return reply
+
+        with repeating(tenants.login(node, "other"), "INCR", keys[0]), \
+                repeating(tenants.login(node, "slow"), "INCR", "unrelated"):
+            assert read("EXISTS", *keys) == 1000
+            assert read("SORT_RO", "list", "LIMIT", 7, 1) == [b"7"]
+        assert node.counter("state_long_read_restarts_total") == 0
+        assert node.counter("work_refusals_total") == 0
+
+        # With GET, it keeps the store while it sorts.
+        assert "max-steps" in str(error_of(conn, "SORT_RO", "list", "LIMIT", 7, 1, "GET", "#"))
+        assert node.counter("work_refusals_total") == 1
+
+        # It is refused once the writes have restarted it too often.
+        def is_refused():
+            try:
+                assert conn.call("EXISTS", *keys) == 1000
+            except ReplyError as e:
+                assert f"max-steps allows ({STEPS_MIN})" in str(e), e
+                return True
+            return False
+
+        with repeating(tenants.login(node, "slow"), "INCR", keys[0]):
+            wait_for("a refusal", is_refused)
+        assert not is_refused()
 
 
 def test_a_node_that_stops_does_not_wait_for_them():

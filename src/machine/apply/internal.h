@@ -214,7 +214,7 @@ struct hf_state {
     struct hf_buf configuration; /* as of open; the meta of hf_state_open points here */
 
     struct {
-        struct hf_counter *entries, *commands, *reads, *hits, *misses, *long_reads, *restarts;
+        struct hf_counter *entries, *commands, *reads, *hits, *misses, *long_reads, *restarts, *over_steps;
         struct hf_histogram *wait_us, *run_us, *entry_us;
         struct hf_gauge *queued_bytes, *size_bytes, *limit_bytes;
         struct hf_gauge *disk_free_bytes; /* set by the replica; 0 = unknown */

@@ -4,7 +4,7 @@
  * which shares the store with the state thread in turns: if the state thread is waiting, the read pauses after SLICE_NS
  * (store/pause.h). Other work is therefore delayed by at most one slice. If its data changes during a pause, the read
  * restarts. After RESTARTS_MAX restarts it runs without pauses and blocks other work, because it would never finish on
- * keys that are written continuously.
+ * keys that are written continuously. The work between two pauses has the limit of steps of the request.
  *
  * A client's read also becomes a long read while too many large replies are on their way to the loop thread, which
  * alone can count them in maxmemory-clients, and while the slow reads of its account fill the queue of the state
@@ -13,6 +13,7 @@
 
 #include "base/assert.h"
 #include "base/util.h"
+#include "command/budget.h"
 #include "command/realm.h"
 
 #include <string.h>
@@ -22,7 +23,8 @@
 #define SLICE_NS     500000u
 #define RESTARTS_MAX 3u
 #define ASKED_EACH   8u /* the clock costs more than a lookup in the cache */
-#define STEP_NS      20u
+#define STEP_NS      10u
+#define TRIAL_STEPS  (2 * TRIAL_NS / STEP_NS) /* for loops that never ask whether they may go on */
 
 #define UNDELIVERED_BYTES_MAX (64u << 20)
 
@@ -50,13 +52,31 @@ struct run {
     struct hf_state_read *req;
     struct long_reader *reader; /* NULL in the trial */
     uint64_t ends_ns;           /* of the trial */
+    uint64_t limit_steps;       /* between two pauses; 0 = none */
     unsigned n_asked;
+    bool is_metered, is_exceeded;
     bool has_left; /* the store */
 };
 
 static uint64_t now_ns(const struct hf_state *st)
 {
     return st->env->boot_ns(st->env);
+}
+
+static void start_meter(struct run *r)
+{
+    r->is_metered = r->limit_steps != 0;
+    if (r->is_metered)
+        (void)hf_store_swap_meter(r->st->store, (struct hf_meter){.limit_steps = r->limit_steps});
+}
+
+/* Returns false if the limit has ended the read. */
+static bool stop_meter(struct run *r)
+{
+    if (r->is_metered)
+        r->is_exceeded = hf_store_swap_meter(r->st->store, (struct hf_meter){0}).is_exceeded;
+    r->is_metered = false;
+    return !r->is_exceeded;
 }
 
 /* In its turn. The read may leave in the midst of a command for another database or realm. */
@@ -102,11 +122,19 @@ static bool run_read(struct run *r, bool has_notes, uint64_t now_ms)
         cx.shown_clock_ms = req->shown_clock_ms ? req->shown_clock_ms : state_guess_clock_ms(st, now_ms);
     hf_buf_take_spare(&req->reply.buf, req->spare);
     hf_store_begin_pauses(st->store, &r->pauses, has_notes);
+    start_meter(r);
     if (req->realm == 0 || enter_realm(st->store, req))
         req->command->read(&cx, &req->args, &req->reply);
-    if (r->pauses.is_over || r->turn.is_over || atomic_load(&st->monitor.has_interrupted)) {
+    if ((!stop_meter(r) && !r->reader) || r->pauses.is_over || r->turn.is_over ||
+        atomic_load(&st->monitor.has_interrupted)) {
         hf_reply_free(&req->reply);
         return false;
+    }
+    if (r->is_exceeded) {
+        cx = (struct hf_read_ctx){0};
+        hf_reply_free(&req->reply);
+        hf_reply_over_steps(st->store, req->sender_realm, "", &req->reply);
+        hf_counter_add(st->stats.over_steps, 1);
     }
     if (cx.is_too_long) {
         hf_reply_free(&req->reply);
@@ -152,7 +180,7 @@ static bool trial_has_all(struct hf_reader_turn *t, uint64_t n_steps)
 {
     struct run *r = HF_CONTAINER_OF(t, struct run, turn);
 
-    return n_steps * STEP_NS < TRIAL_NS || end_trial(r);
+    return n_steps * STEP_NS < TRIAL_NS ? hf_store_charge(r->st->store, n_steps) : end_trial(r);
 }
 
 /* Returns false, and frees the reply, if there is no room for it. */
@@ -191,6 +219,8 @@ void long_reads_try(struct hf_state *st, struct hf_state_read *req, uint64_t que
         req->phase = HF_READ_LONG;
         return;
     }
+    if (!(req->command->categories & HF_CATEGORY_FAST) && req->lane != NULL)
+        r.limit_steps = TRIAL_STEPS;
     started_ns = req->on_tried ? now_ns(st) : 0;
     is_done = run_read(&r, false, now_ms);
     took_ns = is_done ? req->reply.buf.len : TRIAL_NS;
@@ -286,12 +316,17 @@ static bool slice_may_go_on(struct hf_pauses *p)
     struct long_reader *rd = r->reader;
     struct hf_state *st = r->st;
 
-    if (!(hf_turns_is_wanted(&st->longs.turns) || rd->is_wanted) || now_ns(st) - rd->taken_ns < rd->slice_ns)
-        return true;
-    hf_store_pause(st->store, p);
-    give_store(rd);
-    take_store(rd);
-    r->turn.is_over = !hf_store_resume(st->store, p) || is_unwanted(st) || must_give_way(rd);
+    if (!hf_store_fits(st->store, 0))
+        return true; /* the meter ends it, with an error instead of a restart */
+    (void)stop_meter(r);
+    if ((hf_turns_is_wanted(&st->longs.turns) || rd->is_wanted || st->longs.is_closing) &&
+        now_ns(st) - rd->taken_ns >= rd->slice_ns) {
+        hf_store_pause(st->store, p);
+        give_store(rd);
+        take_store(rd);
+        r->turn.is_over = !hf_store_resume(st->store, p) || is_unwanted(st) || must_give_way(rd);
+    }
+    start_meter(r);
     return !r->turn.is_over;
 }
 
@@ -307,7 +342,9 @@ static bool long_has_all(struct hf_reader_turn *t, uint64_t n_steps)
 {
     struct run *r = HF_CONTAINER_OF(t, struct run, turn);
 
-    (void)n_steps;
+    if (!stop_meter(r))
+        return false;
+    (void)hf_store_charge(r->st->store, n_steps);
     leave_store(r);
     give_store(r->reader);
     return true;
@@ -321,7 +358,8 @@ static bool attempt(struct long_reader *rd, bool has_pauses)
                     .turn = {.has_all = long_has_all},
                     .st = st,
                     .req = rd->req,
-                    .reader = rd};
+                    .reader = rd,
+                    .limit_steps = rd->req->lane != NULL ? hf_budget_steps(st->store, rd->req->sender_realm) : 0};
     bool is_done;
 
     st->longs.n_inside++;

@@ -19,6 +19,7 @@
 #include "base/mem.h"
 #include "command/metrics.h"
 #include "map/invariants.h"
+#include "store/meter.h"
 #include "store/pages.h"
 #include "store/rewrite.h"
 #include "store/runs.h"
@@ -955,6 +956,7 @@ static void register_stats(struct hf_state *st, struct hf_stats *stats)
                                             "Long reads that continued concurrently with other work");
     st->stats.restarts = hf_stats_counter(stats, "state_long_read_restarts_total", NULL,
                                           "Restarts of long reads because their data had changed");
+    st->stats.over_steps = hf_stats_counter(stats, HF_METRIC_OVER_STEPS, NULL, HF_METRIC_OVER_STEPS_HELP);
     st->stats.wait_us =
         hf_stats_histogram(stats, "state_wait_us", NULL, "Time that a batch waits for the state thread");
     st->stats.run_us = hf_stats_histogram(stats, "state_run_us", NULL, "Time to run one batch of entries and reads");

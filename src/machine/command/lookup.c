@@ -50,10 +50,8 @@ bool hf_match_counted(struct hf_store *s, struct hf_slice pattern, struct hf_sli
 
 bool hf_read_has_all(struct hf_read_ctx *cx, uint64_t n_steps)
 {
-    if (!hf_store_charge(cx->store, n_steps))
-        return false;
     if (!cx->turn)
-        return true;
+        return hf_store_charge(cx->store, n_steps);
     if (cx->turn->is_over || !cx->turn->has_all(cx->turn, n_steps))
         return false;
     cx->store = NULL; /* others use it now */

@@ -494,7 +494,8 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
         is_answered = run_with_rest(w->sharing, &call, out);
     else
         is_answered = script_run(&call, w->is_in_entry, out);
-    if (!charge_steps(w, call.steps) || !hf_store_charge(w->store, call.loading_steps))
+    /* The meter of a read may only have ended its trial. */
+    if ((!charge_steps(w, call.steps) || !hf_store_charge(w->store, call.loading_steps)) && w->is_in_entry)
         call.exceeded = "apply-steps";
     if (w->apply && w->has_budget && call.is_code_right)
         w->apply->budget.loading_steps += call.loading_steps;

@@ -7,7 +7,6 @@
 #include "command/args.h"
 #include "command/rows.h"
 #include "store/long.h"
-#include "store/meter.h"
 #include "types/types.h"
 
 #include "base/mem.h"
@@ -207,7 +206,7 @@ static void read_lcs(struct hf_read_ctx *cx, const struct hf_args *args, struct 
         error = copy_string(cx, args->at[2], a.len, &b);
     if (error) {
         hf_reply_error(out, error);
-    } else if (hf_store_charge(cx->store, (a.len + COLUMNS) * (b.len + COLUMNS) / CELLS_A_STEP + a.len + b.len)) {
+    } else if (hf_read_has_all(cx, (a.len + COLUMNS) * (b.len + COLUMNS) / CELLS_A_STEP + a.len + b.len)) {
         struct strings s = {.a = hf_buf_slice(&a), .b = hf_buf_slice(&b)};
 
         reply_strings(&s, &options, out);

@@ -269,6 +269,7 @@ static bool needs_order(const struct sort *s)
 static bool sort_key(struct sort *s, struct hf_slice key, struct hf_reply *out)
 {
     struct hf_row row;
+    uint64_t steps;
     bool is_short;
 
     s->type = hf_read_peek(s->cx, key, &row) ? row.type : HF_TYPE_NONE;
@@ -281,10 +282,10 @@ static bool sort_key(struct sort *s, struct hf_slice key, struct hf_reply *out)
         s->order.by.len = 0;
     }
     is_short = load(s, key);
-    if (!(s->order.flags & ORDER_NONE) && !hf_store_charge(s->cx->store, hf_sort_steps(s->n, s->names.len)))
-        return false;
+    steps = s->order.flags & ORDER_NONE ? 0 : hf_sort_steps(s->n, s->names.len);
     /* Others need not wait for the order, unless there is more to look up. */
-    if (s->order.n_gets == 0 && !has_star(s->order.by) && !hf_read_has_all(s->cx, 30 * (uint64_t)s->n))
+    if (s->order.n_gets == 0 && !has_star(s->order.by) ? !hf_read_has_all(s->cx, steps + 30 * (uint64_t)s->n)
+                                                       : !hf_store_charge(s->cx->store, steps))
         return false;
     if (is_short && !(s->order.flags & (ORDER_NONE | ORDER_ALPHA)) && !find_numbers(s)) {
         hf_reply_error(out, "ERR One or more scores can't be converted into double");

@@ -5,7 +5,6 @@
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
-#include "store/meter.h"
 #include "types/merge.h"
 #include "types/types.h"
 
@@ -249,8 +248,7 @@ static void read_algebra(struct hf_read_ctx *cx, const struct hf_args *args, str
         run(&a);
         if (a.is_full && !hf_collector_refuses(&scores.collector, out))
             hf_reply_errorf(out, "ERR more than %u members, or %u bytes of them", HF_ITEMS_WORK_MAX, HF_COPY_BYTES_MAX);
-        else if (!a.is_full && hf_store_charge(cx->store, hf_sort_steps(scores.n, scores.names.len)) &&
-                 hf_read_has_all(cx, 20 * (uint64_t)scores.n))
+        else if (!a.is_full && hf_read_has_all(cx, hf_sort_steps(scores.n, scores.names.len) + 20 * (uint64_t)scores.n))
             show_all(cx, &scores, o.has_scores, level, out);
     }
     hf_free(a.sources);

@@ -198,8 +198,8 @@ bool hf_store_fits(struct hf_store *s, uint64_t bytes)
     struct hf_meter *m = &s->meter.now;
     bool is_over = meter_is_spent(s) || (m->limit_bytes != 0 && m->bytes + bytes > m->limit_bytes);
 
-    /* The broker's code expects the rows that it has just written, so its commands are stopped after their end. */
-    if (is_over && s->err == 0 && s->number != HF_DATABASE_BROKER) {
+    /* The broker's code expects the rows that it has just written, so its writes are stopped after their end. */
+    if (is_over && s->err == 0 && (s->number != HF_DATABASE_BROKER || !s->in_entry)) {
         m->steps = steps_so_far(s);
         m->is_exceeded = true;
         s->err = METER_ERROR;
@@ -273,7 +273,8 @@ struct hf_meter hf_store_swap_meter(struct hf_store *s, struct hf_meter next)
     s->meter.now = next;
     s->meter.began = s->work.steps;
     s->work.end = next.limit_steps != 0 ? s->work.steps + next.limit_steps + 1 - next.steps : 0;
-    if (old.is_exceeded && !hf_meter_is_over_steps(&next)) /* otherwise the enclosing request is the one that counts */
+    /* Otherwise the enclosing request is the one that counts, or a read that may be tried again. */
+    if (old.is_exceeded && !hf_meter_is_over_steps(&next) && s->in_entry)
         hf_counter_add(hf_meter_is_over_steps(&old) ? s->stats.over_steps : s->stats.over_budget, 1);
     if (next.limit_bytes == 0 && s->meter.scripts.len != 0) {
         if (old.is_exceeded)
