@@ -309,7 +309,7 @@ static void fill(struct hf_store *s, uint64_t realm, enum kind kind, unsigned n,
 
     begin(s, 1);
     (void)hf_store_enter(s, realm);
-    ck_assert(kind != KIND_LEASES || hf_store_lease_put(s, &(struct hf_lease){version, 1, from_ms}));
+    ck_assert(kind != KIND_LEASES || hf_store_lease_put(s, &(struct hf_lease){realm + 1, 1, from_ms}));
     for (unsigned i = 0; i < n; i++) {
         snprintf(name, sizeof name, "%u", i);
         if (kind == KIND_ITEMS)
@@ -318,7 +318,7 @@ static void fill(struct hf_store *s, uint64_t realm, enum kind kind, unsigned n,
         else
             put(s, name, "v", from_ms + i * step_ms);
         if (kind == KIND_LEASES)
-            hf_store_attach(s, S(name), version, hf_store_grant_id(s, version));
+            hf_store_attach(s, S(name), version, hf_store_grant_id(s, realm + 1));
     }
     (void)hf_store_enter(s, 0);
     end(s);
@@ -370,6 +370,26 @@ START_TEST(a_backlog_does_not_delay_other_owners)
 }
 END_TEST
 
+/* R856. The cursors pass the stored versions of changed rows, which are then committed. */
+START_TEST(turns_find_the_rows_that_are_committed_behind_them)
+{
+    struct hf_store *s = open_at_level("8");
+
+    for (unsigned i = 0; i < 4; i++) {
+        fill(s, realm_of(i % 2), (enum kind)_i, i < 2 ? MANY : MANY / 2, 100, 1);
+        if (i == 1)
+            free_all(s);
+    }
+    (void)expire_at(s, 10000);
+    free_all(s);
+    for (unsigned i = 0; i < 2 * MANY / BUDGET; i++)
+        (void)expire_at(s, 10000);
+    ck_assert_int_eq(hf_store_error(s, NULL), 0);
+    ck_assert_uint_eq(keys_of(s, realm_of(0)) + keys_of(s, realm_of(1)), 0);
+    hf_store_close(s);
+}
+END_TEST
+
 /* R857: no entry passes the deleted rows, or the rows of a resting owner, a second time. */
 START_TEST(turns_pass_each_stored_row_only_once)
 {
@@ -411,6 +431,7 @@ Suite *suite_turns(void)
     tcase_set_timeout(tc, 120);
     tcase_add_loop_test(tc, turns_depend_only_on_the_state, 0, 2);
     tcase_add_loop_test(tc, a_backlog_does_not_delay_other_owners, 0, 18);
+    tcase_add_loop_test(tc, turns_find_the_rows_that_are_committed_behind_them, 0, 3);
     tcase_add_loop_test(tc, turns_pass_each_stored_row_only_once, 0, 6);
     tcase_add_test(tc, a_round_has_a_limited_reach);
     suite_add_tcase(suite, tc);
