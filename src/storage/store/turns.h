@@ -10,8 +10,8 @@
 #include "disk/row.h"
 
 #define LEVEL_OF_TURNS 8u /* HF_LEVEL_SHARES */
-#define TURN_DELETIONS 16u
-#define RESTING_MAX    16u /* ends the round */
+#define TURN_DELETIONS 4u
+#define RESTING_MAX    64u /* ends the round */
 /* Passing the rows of an owner costs a seek for each millisecond in which it has any. A round therefore reaches only
  * this far beyond its first deletion, divided by the number of resting owners (R857). */
 #define ROUND_REACH_MS 240000

@@ -11,8 +11,9 @@
 
 /* The root's keys are in three spaces: ordinary ones, those that equal the stored keys of realm 1, and those of the
  * last possible owner. */
-enum { REALMS = 18, ROOT = REALMS, LIKE_REALM, LAST, SPACES, NAMES = 40, KEYS = SPACES * NAMES };
+enum { REALMS = 66, ROOT = REALMS, LIKE_REALM, LAST, SPACES, NAMES = 14, KEYS = SPACES * NAMES };
 enum { FIELDS = 3, LEASES = 40, KEY_BYTES = REALM_PREFIX_BYTES + 1, OLD_ENTRIES = 40 };
+enum { TURN = 4, RESTING = 64 };
 enum kind { KIND_KEYS, KIND_ITEMS, KIND_LEASES };
 
 static uint64_t realm_of(unsigned space)
@@ -95,7 +96,7 @@ static int delete_row(struct world *w, enum kind kind, const unsigned *taken, in
     for (unsigned k = 0; k < KEYS; k++) {
         int32_t *end_ms = first_end(&w->keys[k], kind);
 
-        if (!end_ms || *end_ms > until || taken[k / NAMES == LIKE_REALM ? 0 : k / NAMES] == 16 ||
+        if (!end_ms || *end_ms > until || taken[k / NAMES == LIKE_REALM ? 0 : k / NAMES] == TURN ||
             (w->is_held && k / NAMES >= REALMS))
             continue;
         if (!first || *end_ms < *first || (*end_ms == *first && is_key_before(k, found))) {
@@ -120,7 +121,7 @@ static int delete_of_lease(struct world *w, const unsigned *taken)
     unsigned l = LEASES, found = KEYS, n = 0;
 
     for (unsigned i = 0; i < LEASES; i++)
-        if (w->leases[i].id != 0 && w->leases[i].end_ms <= w->now_ms && taken[w->leases[i].space] != 16 &&
+        if (w->leases[i].id != 0 && w->leases[i].end_ms <= w->now_ms && taken[w->leases[i].space] != TURN &&
             (l == LEASES || w->leases[i].id < w->leases[l].id))
             l = i;
     if (l == LEASES)
@@ -144,13 +145,13 @@ static bool expire(struct world *w, enum kind kind, unsigned n_max)
         unsigned taken[SPACES] = {0};
         int64_t first_ms = 0, until = w->now_ms, at_ms = 0;
 
-        for (n_resting = 0; n < n_max && n_resting < 16; n++) {
+        for (n_resting = 0; n < n_max && n_resting < RESTING; n++) {
             int owner = kind == KIND_LEASES ? delete_of_lease(w, taken) : delete_row(w, kind, taken, until, &at_ms);
 
             if (owner < 0)
                 break;
             first_ms = first_ms != 0 ? first_ms : at_ms;
-            if (w->takes_turns && ++taken[owner] == 16 && first_ms + 240000 / ++n_resting < until)
+            if (w->takes_turns && ++taken[owner] == TURN && first_ms + 240000 / ++n_resting < until)
                 until = first_ms + 240000 / n_resting;
         }
     } while (n < n_max && n_resting != 0);
@@ -265,7 +266,7 @@ static void apply_random(void *world, struct hf_store *s, uint64_t seed)
     if (index == 1 || index == OLD_ENTRIES)
         create_realms(s, index == 1 ? "7" : "8");
     expire_both(w, s, (unsigned)hf_prng_below(&p, what % 8 == 0 ? 400 : 40));
-    for (unsigned i = 0; i < (what > 94 ? 2 * SPACES : what % 2); i++) /* some owners write more often */
+    for (unsigned i = 0; i < (what > 97 ? 4 * SPACES : what % 2); i++) /* some owners write more often */
         write_space(w, s, &p, (ROOT + (unsigned)hf_prng_below(&p, what % 4 == 1 ? 5 : SPACES)) % SPACES,
                     index << 16 | i);
     if (what >= 10 && what < 14)
@@ -311,7 +312,7 @@ static void fill(struct hf_store *s, uint64_t realm, enum kind kind, unsigned n,
     (void)hf_store_enter(s, realm);
     ck_assert(kind != KIND_LEASES || hf_store_lease_put(s, &(struct hf_lease){realm + 1, 1, from_ms}));
     for (unsigned i = 0; i < n; i++) {
-        snprintf(name, sizeof name, "%u", i);
+        snprintf(name, sizeof name, "%05u", i);
         if (kind == KIND_ITEMS)
             (void)hf_store_item_put(s, S(name), HF_TYPE_HASH, version,
                                     &(struct hf_item){.name = S("f"), .expires_at_ms = from_ms + i * step_ms});
