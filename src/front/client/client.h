@@ -29,7 +29,7 @@
 
 /* Connections beyond clients_max, for administrators. As many again can be in the process of closing. */
 #define HF_CLIENTS_RESERVED 16u
-/* The time that such a connection has to prove that it is an administrator's. */
+/* The time that a connection beyond clients_max has to get a place by logging in. */
 #define HF_CLIENTS_TRIAL_MS 5000u
 #define HF_CLIENTS_FULL     "max number of clients reached"
 
@@ -44,14 +44,18 @@ struct hf_verifiers_wait {
     void *data;
 };
 
+/* Where a connection counts. One that is being closed has no place. */
+enum hf_login_place { HF_PLACE_NONE, HF_PLACE_POOL, HF_PLACE_TRIAL, HF_PLACE_RESERVE, HF_PLACES };
+
 struct hf_clients_config {
     uint32_t clients_max;
-    uint64_t memory_bytes_max; /* of all accounts; 0 = no limit */
-    bool is_held;              /* clients may connect, but fronts must not run their commands yet */
-    bool is_unconfirmed;       /* no leader has reported yet whether clients need a password */
-    bool is_certificate_login; /* the common name of a client's certificate logs it in as that user */
-    const char *refusal;       /* static error text for all commands except INFO and similar ones; NULL = none */
-    struct hf_rights *rights;  /* borrowed. NULL: the only user is `default`, which may do everything */
+    uint32_t spare_descriptors; /* for connections on trial, besides twice HF_CLIENTS_RESERVED */
+    uint64_t memory_bytes_max;  /* of all accounts; 0 = no limit */
+    bool is_held;               /* clients may connect, but fronts must not run their commands yet */
+    bool is_unconfirmed;        /* no leader has reported yet whether clients need a password */
+    bool is_certificate_login;  /* the common name of a client's certificate logs it in as that user */
+    const char *refusal;        /* static error text for all commands except INFO and similar ones; NULL = none */
+    struct hf_rights *rights;   /* borrowed. NULL: the only user is `default`, which may do everything */
     struct hf_certificates *certificates; /* borrowed; needed for ports with TLS */
     struct hf_io *io;                     /* borrowed; the I/O threads, or NULL */
     /* Set by a front with a login by challenge. Other fronts call it with the words of an ACL SETUSER that has
@@ -80,17 +84,19 @@ struct hf_clients {
         struct hf_counter *waits, *refusals;
     } pool; /* account.c */
     struct hf_secure_thread *secure_threads;
-    uint32_t n_open;          /* includes connections that are being closed, because they still hold a descriptor */
-    uint32_t n_reserved;      /* those of them beyond clients_max */
-    struct hf_list on_trial;  /* their logins that may not be administrators, oldest first */
-    uint64_t next_warning_ms; /* about max-connections */
+    uint32_t n_open;           /* includes connections that are being closed, because they still hold a descriptor */
+    uint32_t n_reserved;       /* those of them beyond clients_max */
+    uint32_t n_administrators; /* in HF_PLACE_RESERVE */
+    struct hf_list places[HF_PLACES]; /* of struct hf_login, oldest first */
+    struct hf_tally holders;          /* the connections in HF_PLACE_POOL, by hf_tenants_account */
+    uint64_t next_warning_ms;         /* about these limits */
     uint64_t next_id;
     bool has_node_id;                 /* next_id includes it */
     uint64_t news_index;              /* the log index that the leader's latest reply to a news query reflects */
     uint64_t revocation_index;        /* of the last revocation of a password that the leader has reported */
     struct hf_refused_entry *refused; /* ACL LOG, newest first */
     uint64_t next_refused_id;
-    struct hf_counter *accepted, *rejected, *timed_out;
+    struct hf_counter *accepted, *rejected, *evicted, *timed_out;
     struct hf_gauge *connected, *throttled;
     struct hf_histogram *throttle_us;
     struct {
@@ -109,7 +115,7 @@ void hf_clients_close(struct hf_clients *clients);
 struct hf_port_config {
     const char *address; /* host:port */
     bool is_tls;
-    bool has_reserve;        /* administrators may exceed clients_max. The front must set hf_login.on_excess */
+    bool has_reserve;        /* administrators may exceed clients_max */
     const char *plain_reply; /* static text for a client that connects to a TLS port without TLS; NULL = none */
     const char *full_reply;  /* static text for a client that exceeds clients_max; NULL = none */
     /* Called for each connection within the limit, after the TLS handshake. Must set s->events and s->data. */
@@ -121,8 +127,11 @@ struct hf_port_config {
 HF_MUST_CHECK int hf_clients_listen(struct hf_clients *clients, const struct hf_port_config *config);
 /* Closes all ports and ends unfinished handshakes. Established connections are not affected. */
 void hf_clients_stop_accepting(struct hf_clients *clients);
-/* For connections that do not come through a port: checks clients_max, and counts a rejection. */
+/* For connections that do not come through a port: reports whether another can be opened, at least on trial. If not, it
+ * counts a rejection. */
 bool hf_clients_has_room(struct hf_clients *clients);
+/* Returns by how many connections such trials can exceed clients_max. */
+uint32_t hf_clients_overflow(const struct hf_clients *clients);
 
 /* Reports whether a client has shut down its sending side or is gone, although its stream is not being read. */
 bool hf_clients_has_hung_up(struct hf_stream *s);
@@ -202,13 +211,23 @@ void hf_account_close(struct hf_account *a);
 
 /* ---- one connection ------------------------------------------------------------------------------- */
 
+/* What a client would lose with its connection, in rising order. */
+enum hf_client_use {
+    HF_USE_IDLE,
+    HF_USE_STATE,  /* subscriptions or an open transaction */
+    HF_USE_REQUEST /* a request in flight, or its reply */
+};
+
 /* The identity of a connection. The user's name and `authenticated` are in *client. */
 struct hf_login {
     struct hf_rights_user *user;             /* held; NULL if hf_clients_config.rights is */
     bool must_have_password;                 /* set by the front: users without a password may not log in */
     void (*on_admitted)(struct hf_login *l); /* set by the front; see hf_login_admit */
-    void (*on_excess)(struct hf_login *l);   /* set by the front: it sends HF_CLIENTS_FULL, and closes soon */
-    bool has_entered;                        /* hf_login_enter need not be called */
+    /* Set by the front, which must only schedule the closing. Unless client->killed is set, the connection was on
+     * trial, and may be sent HF_CLIENTS_FULL. */
+    void (*on_excess)(struct hf_login *l);
+    enum hf_client_use (*use_of)(struct hf_login *l); /* set by the front */
+    bool has_entered;                                 /* hf_login_enter need not be called */
     /* Set by a front that serves tenants, before hf_login_open; without it, their users cannot log in. Each function
      * that logs in or resets can change client->realm, and the front then ends whatever the connection has in the old
      * realm. The callback reports that the realm was dropped or replaced. It must only schedule the closing. */
@@ -219,9 +238,11 @@ struct hf_login {
     /* private */
     const char *certificate_denial; /* the same for the user of its certificate; no command is admitted */
     struct hf_list_node in_tenant;
-    bool is_counted; /* in user->n_connections */
-    bool is_reserved, is_on_trial;
-    struct hf_list_node in_trial;
+    bool is_counted;  /* in user->n_connections */
+    bool is_reserved; /* in clients->n_reserved */
+    enum hf_login_place place;
+    struct hf_list_node in_place;
+    uint64_t account;
     struct {
         struct hf_throttle_queue *queue; /* NULL: no request is waiting */
         struct hf_list_node in_queue;
@@ -271,7 +292,8 @@ static inline bool hf_login_is_needed(const struct hf_login *l)
 {
     return !l->client->authenticated && hf_clients_need_login(l->clients);
 }
-/* Call about once a second. Reports whether the client has exceeded HF_LOGIN_TIMEOUT_MS and must be closed. */
+/* Call about once a second; it also enforces the limits on connections. Reports whether the client has exceeded
+ * HF_LOGIN_TIMEOUT_MS and must be closed. */
 bool hf_login_is_overdue(struct hf_login *l, uint64_t now_ms);
 /* Reports whether the user has been changed or deleted since the last call. */
 bool hf_login_has_changed(struct hf_login *l);
@@ -299,8 +321,8 @@ void hf_login_note_reply(struct hf_login *l, const struct hf_command *command, s
 /* ---- limits on connections ------------------------------------------------------------------------ */
 
 /* Counts the connection for its user. Call it after a login and before any other request. Returns NULL, or a static
- * message without an error code, which the front sends before it closes the connection. `command` may be NULL on a port
- * without has_reserve. */
+ * message without an error code, which the front sends before it closes the connection. `command` is NULL for a client
+ * that cannot use the reserve. */
 const char *hf_login_enter(struct hf_login *l, const struct hf_command *command);
 /* Ends that at once, for a connection that is about to be closed. */
 void hf_login_uncount(struct hf_login *l);

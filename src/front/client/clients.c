@@ -29,7 +29,7 @@ static void on_ready(void *data, struct hf_stream *s)
 {
     struct hf_port *p = data;
 
-    if ((p->config.has_reserve && client_make_reserve(p->clients)) || hf_clients_has_room(p->clients)) {
+    if ((p->config.has_reserve && client_has_reserve(p->clients)) || hf_clients_has_room(p->clients)) {
         p->config.on_accept(p->config.data, s);
         return;
     }
@@ -125,11 +125,11 @@ void hf_login_open(struct hf_login *l, struct hf_clients *clients, struct hf_cli
         client->certificate_name = certificate->common_name;
         client->is_certificate_login = clients->config.is_certificate_login;
     }
-    client_count_open(l);
     hf_gauge_set(clients->connected, ++clients->n_connected);
     hf_counter_add(clients->accepted, 1);
     hf_login_audit_connection(l, HF_AUDIT_CONNECT);
     hf_login_reset(l);
+    client_count_open(l);
 }
 
 bool hf_clients_has_hung_up(struct hf_stream *s)
@@ -139,7 +139,7 @@ bool hf_clients_has_hung_up(struct hf_stream *s)
 
 bool hf_login_is_overdue(struct hf_login *l, uint64_t now_ms)
 {
-    client_check_trial(l, now_ms);
+    client_check_place(l, now_ms);
     if (!hf_login_is_needed(l))
         l->anonymous_since_ms = 0;
     else if (l->anonymous_since_ms == 0)
@@ -156,7 +156,7 @@ void hf_login_leave(struct hf_login *l)
 {
     hf_login_stop_waiting(l);
     hf_login_uncount(l);
-    client_end_trial(l);
+    client_move(l, HF_PLACE_NONE);
     client_unlist(l);
     hf_login_audit_connection(l, HF_AUDIT_DISCONNECT);
     hf_gauge_set(l->clients->connected, --l->clients->n_connected);
@@ -188,6 +188,9 @@ struct hf_clients *hf_clients_open(struct hf_env *env, const struct hf_clients_c
     clients->node = node;
     clients->accepted = hf_stats_counter(stats, HF_METRIC_CONNECTIONS, NULL, "Client connections accepted");
     clients->rejected = hf_stats_counter(stats, HF_METRIC_REJECTED, NULL, "Client connections refused over the limit");
+    clients->evicted =
+        hf_stats_counter(stats, "connections_evicted_total", NULL,
+                         "Clients closed for a smaller holder of maxclients, or for a lowered max-connections");
     clients->connected = hf_stats_gauge(stats, "connected_clients", NULL, "Open client connections");
     clients->timed_out = hf_stats_counter(stats, "unauthenticated_disconnections_total", NULL,
                                           "Clients closed because they did not authenticate in time");

@@ -26,11 +26,11 @@ struct hf_secure_port {
 };
 extern const struct hf_io_layer hf_secure_layer;
 
-/* admission.c. The first reports whether a new connection exceeds clients_max but fits into the reserve. */
-bool client_make_reserve(struct hf_clients *clients);
+/* admission.c. The first reports whether an administrator could connect beyond clients_max. */
+bool client_has_reserve(const struct hf_clients *clients);
 void client_count_open(struct hf_login *l);
-void client_check_trial(struct hf_login *l, uint64_t now_ms);
-void client_end_trial(struct hf_login *l);
+void client_check_place(struct hf_login *l, uint64_t now_ms);
+void client_move(struct hf_login *l, enum hf_login_place place);
 
 /* realm.c. The first returns the error if this connection cannot enter the user's realm now, else NULL. */
 const char *client_realm_denial(const struct hf_login *l, const struct hf_rights_user *user);

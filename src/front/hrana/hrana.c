@@ -61,12 +61,27 @@ struct hf_hrana *hf_hrana_open(const struct hf_hrana_config *config)
     return h;
 }
 
-/* hf_clients counts the sessions, but a connection whose session is parked has none. */
+static void end_oldest_without_session(struct hf_hrana *h)
+{
+    struct hf_hrana_conn *oldest = NULL;
+
+    HF_LIST_EACH (struct hf_hrana_conn, c, &h->conns, in_front)
+        if (c->own == NULL && c->taken == NULL && !c->is_last)
+            oldest = c;
+    if (oldest != NULL)
+        hf_hrana_conn_end(oldest);
+}
+
+/* hf_clients counts the sessions, but a connection whose session is parked has none. Such connections are in no
+ * account, so they must not keep other users out. */
 static void on_accept(void *data, struct hf_stream *s)
 {
     struct hf_hrana *h = data;
+    uint32_t clients_max = h->config.clients->config.clients_max, overflow = hf_clients_overflow(h->config.clients);
 
-    if (h->conn_count < h->config.clients->config.clients_max) {
+    if (h->conn_count >= clients_max && overflow != 0)
+        end_oldest_without_session(h);
+    if (h->conn_count < clients_max + overflow) {
         hf_hrana_conn_accept(h, s);
         return;
     }

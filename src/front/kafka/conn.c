@@ -368,10 +368,18 @@ static void on_admitted(struct hf_login *l)
     hf_kafka_conn_wake(HF_CONTAINER_OF(l, struct hf_kafka_conn, session.login));
 }
 
-static void on_realm_end(struct hf_login *l)
+static void kill_client(struct hf_login *l)
 {
     l->client->killed = true;
     on_admitted(l);
+}
+
+static enum hf_client_use use_of(struct hf_login *l)
+{
+    const struct hf_kafka_conn *c = HF_CONTAINER_OF(l, struct hf_kafka_conn, session.login);
+
+    return c->first_call != NULL || c->first_waiting != NULL || hf_stream_peek_queued(c->stream) != 0 ? HF_USE_REQUEST
+                                                                                                      : HF_USE_IDLE;
 }
 
 /* Requests that have arrived still run: a producer with acks 0 closes as soon as it has sent its last one. */
@@ -418,7 +426,8 @@ void hf_kafka_conn_accept(struct hf_kafka *kafka, enum hf_kafka_listener listene
     hf_route_set_guard(c->route, hf_kafka_call_guard);
     c->stream = hf_kafka_wire_attach(c, s, &events);
     c->session.login.on_admitted = on_admitted;
-    c->session.login.on_realm_end = on_realm_end;
+    c->session.login.on_realm_end = c->session.login.on_excess = kill_client;
+    c->session.login.use_of = use_of;
     hf_login_open(&c->session.login, c->session.clients, &c->session.client, c->stream);
     hf_account_open(&c->account, c->session.clients, &account_ops, c->session.client.addr);
     note_activity(c);

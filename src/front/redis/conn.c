@@ -1128,6 +1128,7 @@ struct hf_net_conn *hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, 
     c->watch_era = 1;
     c->login.on_admitted = on_admitted;
     c->login.on_excess = hf_net_login_on_excess;
+    c->login.use_of = hf_net_login_use_of;
     c->login.on_realm_end = has_realms ? hf_net_login_on_realm_end : NULL;
     hf_login_open(&c->login, net->clients, &c->client, s);
     c->login.on_realm_change = hf_net_login_on_realm_change;

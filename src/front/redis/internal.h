@@ -395,6 +395,7 @@ void hf_net_login_ask_leader(struct hf_net_conn *c);
 /* Calls hf_login_enter. If that refuses the connection, replaces the reply with the error and returns true. */
 bool hf_net_login_is_excess(struct hf_net_conn *c, const struct hf_command *command, struct hf_reply *reply);
 void hf_net_login_on_excess(struct hf_login *l);
+enum hf_client_use hf_net_login_use_of(struct hf_login *l);
 void hf_net_login_on_realm_change(struct hf_login *l);
 void hf_net_login_on_realm_end(struct hf_login *l);
 /* Returns the request that INFO becomes in a realm. */

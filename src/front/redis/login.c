@@ -29,7 +29,7 @@ bool hf_net_login_is_excess(struct hf_net_conn *c, const struct hf_command *comm
     /* A large HTTP request logs in with a second session to continue a transaction, which must work at the limit. */
     if (c->session != NULL && (command->flags & HF_CMD_NO_AUTH))
         return false;
-    message = hf_login_enter(&c->login, command);
+    message = hf_login_enter(&c->login, c->session != NULL ? NULL : command);
     if (message == NULL)
         return false;
     hf_reply_free(reply);
@@ -43,10 +43,25 @@ void hf_net_login_on_excess(struct hf_login *l)
     struct hf_net_conn *c = HF_CONTAINER_OF(l, struct hf_net_conn, login);
     struct hf_reply reply = {0};
 
+    c->client.killed |= c->session != NULL; /* its owner expects no reply */
+    if (c->client.killed) {
+        hf_net_conn_mark(c);
+        return;
+    }
     hf_reply_error(&reply, "ERR " HF_CLIENTS_FULL);
     c->client.close_after_reply = true;
     hf_net_request_answer(c, &reply, HF_OUTCOME_OVERLOADED, false);
     hf_reply_free(&reply);
+}
+
+enum hf_client_use hf_net_login_use_of(struct hf_login *l)
+{
+    struct hf_net_conn *c = HF_CONTAINER_OF(l, struct hf_net_conn, login);
+
+    if (c->head != NULL || c->sync != NULL || hf_net_conn_input_bytes(c) + hf_net_conn_unread(c) != 0)
+        return HF_USE_REQUEST;
+    return c->txn != NULL || c->has_sql_writer || c->notify.n_subscriptions != 0 || c->client.is_monitor ? HF_USE_STATE
+                                                                                                         : HF_USE_IDLE;
 }
 
 /* R596. Only a late login by a certificate can find commands in flight. */

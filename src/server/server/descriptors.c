@@ -5,8 +5,27 @@
 
 #include <sys/resource.h>
 
-/* The links of idle nodes are not reserved, because most clusters have none. They get what the hard limit allows. */
-static void make_room_for_idle_nodes(rlim_t want)
+/* For the clients that connect while maxclients is reached, until they have logged in. */
+#define SPARE_MAX 512u
+
+static uint64_t reserved_for(uint64_t io_threads)
+{
+    return HF_DESCRIPTORS_RESERVED + (io_threads > 1 ? io_threads * HF_DESCRIPTORS_OF_THREAD : 0);
+}
+
+uint32_t hf_descriptors_spare(uint64_t clients, uint64_t io_threads)
+{
+    uint64_t needed = clients + reserved_for(io_threads) + HF_IDLE_NODES_MAX;
+    struct rlimit limit;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur <= needed)
+        return 0;
+    return limit.rlim_cur - needed < SPARE_MAX ? (uint32_t)(limit.rlim_cur - needed) : SPARE_MAX;
+}
+
+/* The links of idle nodes and the spare descriptors are not reserved, because most nodes use none. They get what the
+ * hard limit allows. */
+static void make_optional_room(rlim_t want)
 {
     struct rlimit limit;
 
@@ -18,11 +37,11 @@ static void make_room_for_idle_nodes(rlim_t want)
 
 uint64_t hf_descriptors_make_room(uint64_t clients, uint64_t io_threads)
 {
-    uint64_t reserved = HF_DESCRIPTORS_RESERVED + (io_threads > 1 ? io_threads * HF_DESCRIPTORS_OF_THREAD : 0), room;
+    uint64_t reserved = reserved_for(io_threads), room;
     rlim_t want = clients + reserved;
     struct rlimit limit, higher;
 
-    make_room_for_idle_nodes(want + HF_IDLE_NODES_MAX);
+    make_optional_room(want + HF_IDLE_NODES_MAX + SPARE_MAX);
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= want)
         return clients;
     /* Above the hard limit only with privileges. */

@@ -15,5 +15,7 @@
 
 /* Raises the limit until `clients` fit, or as far as permitted. Returns the number that fit, from 1 to `clients`. */
 uint64_t hf_descriptors_make_room(uint64_t clients, uint64_t io_threads);
+/* After that: returns the number of further descriptors that connections on trial may use. */
+uint32_t hf_descriptors_spare(uint64_t clients, uint64_t io_threads);
 
 #endif

@@ -118,6 +118,7 @@ static uint64_t clients_bytes_max(const struct hf_config *c)
 void hf_server_apply_client_settings(struct hf_server *s)
 {
     s->clients->config.clients_max = (uint32_t)s->config.maxclients;
+    s->clients->config.spare_descriptors = hf_descriptors_spare(s->config.maxclients, s->config.io_threads);
     s->clients->config.memory_bytes_max = clients_bytes_max(&s->config);
     s->clients->config.is_certificate_login = strcmp(s->config.tls_auth_user, "CN") == 0;
     set_net_limits(&s->config, hf_net_config_live(s->net));
