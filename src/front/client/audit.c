@@ -46,7 +46,9 @@ void hf_login_audit_attempt(const struct hf_login *l, struct hf_slice user, bool
                                .client = hf_login_audit_client(l),
                                .command = l->client->last_command,
                                .reason = is_user ? NULL : "unknown user",
-                               .error = hf_slice_str(is_in ? "" : "WRONGPASS")};
+                               .error = hf_slice_str(is_in            ? ""
+                                                     : l->is_in_doubt ? "LOADING"
+                                                                      : "WRONGPASS")};
 
     e.client.user = is_user ? user : hf_slice(NULL, 0);
     hf_audit_write(&e);

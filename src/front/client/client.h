@@ -23,6 +23,7 @@
 #include "base/shares.h"
 #include "base/stats.h"
 #include "command/local_ops.h"
+#include "common/common.h"
 
 /* The time that a client has to authenticate. */
 #define HF_LOGIN_TIMEOUT_MS 60000u
@@ -91,9 +92,14 @@ struct hf_clients {
     struct hf_tally holders;          /* the connections in HF_PLACE_POOL, by hf_tenants_account */
     uint64_t next_warning_ms;         /* about these limits */
     uint64_t next_id;
-    bool has_node_id;                 /* next_id includes it */
-    uint64_t news_index;              /* the log index that the leader's latest reply to a news query reflects */
-    uint64_t revocation_index;        /* of the last revocation of a password that the leader has reported */
+    bool has_node_id;          /* next_id includes it */
+    uint64_t news_index;       /* the log index that the leader's latest reply to a news query reflects */
+    uint64_t revocation_index; /* of the last revocation of a password that the leader has reported */
+    struct {
+        struct hf_common_progress source, own; /* of shard 0 and of this node, as last read */
+        bool has_source;                       /* shard 0 has answered the last query */
+        uint64_t expires_ms;                   /* of that result */
+    } common;
     struct hf_refused_entry *refused; /* ACL LOG, newest first */
     uint64_t next_refused_id;
     struct hf_counter *accepted, *rejected, *evicted, *timed_out;
@@ -218,6 +224,8 @@ enum hf_client_use {
     HF_USE_REQUEST /* a request in flight, or its reply */
 };
 
+enum hf_login_query { HF_QUERY_NEWS, HF_QUERY_SOURCE_PROGRESS, HF_QUERY_OWN_PROGRESS, HF_QUERY_WAIT };
+
 /* The identity of a connection. The user's name and `authenticated` are in *client. */
 struct hf_login {
     struct hf_rights_user *user;             /* held; NULL if hf_clients_config.rights is */
@@ -234,7 +242,9 @@ struct hf_login {
     void (*on_realm_end)(struct hf_login *l);
     void (*on_realm_change)(struct hf_login *l); /* optional; called after client->realm has changed */
     bool is_for_operators;                       /* set by the front: only HF.TENANT USE enters a realm */
-    const char *denial; /* the error for the last login, if it has failed although the password was right */
+    const char *denial; /* the error for the last login, if it has failed although the password may be right */
+    bool is_in_doubt;   /* this node may lack the user or password of the last login, so its failure is temporary */
+    bool is_challenged; /* set by the front: is_in_doubt remains as it was for the challenge of this login */
     /* private */
     const char *certificate_denial; /* the same for the user of its certificate; no command is admitted */
     struct hf_list_node in_tenant;
@@ -253,11 +263,16 @@ struct hf_login {
     struct hf_client *client;
     uint64_t rights_seen;          /* user->changed at the last hf_login_has_changed */
     const struct hf_args *allowed; /* the command that has just passed the permission check; only compared */
-    uint64_t news_index;           /* of the first reply to a news query for the next command; 0 = none */
-    uint64_t news_deadline_ms;     /* how long a node without a state waits for the users of that index */
+    struct {
+        enum hf_login_query query; /* the last one */
+        uint32_t asked;            /* bits of all */
+        uint64_t index;            /* of the first reply to HF_QUERY_NEWS; 0 = none */
+        uint64_t deadline_ms;      /* how long the node waits for the users of that index */
+        uint64_t awaited_index;    /* of HF_QUERY_WAIT */
+        bool is_continued;         /* the command will be presented again */
+    } news;                        /* the queries for the next command */
     uint64_t anonymous_since_ms;   /* 0 = the client did not need to authenticate at the last check */
     bool is_implicit;              /* `default` needed no password at the last login or reset */
-    bool has_asked;                /* a news query has been submitted for the next command */
     bool is_certificate_open;      /* the certificate names no user known here, but the leader may know one */
 };
 
@@ -303,9 +318,14 @@ bool hf_login_has_changed(struct hf_login *l);
  * replies have arrived. is_redirected: the front will send the client to another node instead of running it. */
 bool hf_login_must_wait(struct hf_login *l, const struct hf_command *command, const struct hf_args *args,
                         bool is_redirected);
-/* The words of the news query, an internal command that runs as a linearizable read without a user. They are static. */
-#define HF_LOGIN_NEWS_WORDS 2u
-void hf_login_news_query(struct hf_slice words[HF_LOGIN_NEWS_WORDS]);
+struct hf_login_words {
+    struct hf_slice at[3];
+    char numbers[2][24];
+};
+struct hf_dispatch_req;
+/* Makes `req` the news query, a read without a user, whose words are stored in `w`. Returns true if it must run in
+ * shard 0. */
+bool hf_login_query(const struct hf_login *l, struct hf_login_words *w, struct hf_dispatch_req *req);
 void hf_login_on_news(struct hf_login *l, struct hf_slice flat);
 /* Returns the error for a command that this node does not know enough to admit, else NULL. */
 const char *hf_login_refusal(const struct hf_login *l, const struct hf_command *command, const struct hf_args *args,

@@ -5,6 +5,7 @@
  * account.c       the limit on the memory of all connections
  * secure.c        TLS of the ports
  * login.c         users, passwords and permission checks
+ * news.c          whether this node has the current users
  * realm.c         the tenant of a connection
  * throttle.c      the rate limits of users and tenants
  * rates.c         shares these limits between the nodes of several shards (rates.h)
@@ -31,6 +32,11 @@ bool client_has_reserve(const struct hf_clients *clients);
 void client_count_open(struct hf_login *l);
 void client_check_place(struct hf_login *l, uint64_t now_ms);
 void client_move(struct hf_login *l, enum hf_login_place place);
+
+/* news.c. The first chooses the next query, and returns true. The second is for a login that would fail. It returns
+ * true after choosing a query, or else leaves the verdict in is_in_doubt. */
+bool client_ask(struct hf_login *l, enum hf_login_query query);
+bool client_must_confirm(struct hf_login *l);
 
 /* realm.c. The first returns the error if this connection cannot enter the user's realm now, else NULL. */
 const char *client_realm_denial(const struct hf_login *l, const struct hf_rights_user *user);

@@ -3,7 +3,8 @@
  * A connection belongs to one user: `default`, until it logs in as another. The users are those that this node knows
  * (acl/rights.h), but a recent grant or revocation may not have reached it. Before it checks a password, refuses a
  * command or concludes that a certificate names no user, the node therefore sends a news query to the leader. A node
- * without a usable state refuses a login unless another member has supplied users that are as recent as the reply.
+ * without a usable state refuses a login unless another member has supplied users that are as recent as the reply. A
+ * node that cannot confirm its users still accepts them, but answers other logins with a temporary error (news.c).
  *
  * Until a leader has confirmed that no password is needed, a client that has given none cannot change anything.
  *
@@ -12,12 +13,10 @@
 
 #include "base/build_options.h"
 #include "base/util.h"
-#include "command/hidden.h"
 #include "command/status.h"
 
 #include <stdlib.h>
 
-#define NEWS_WAIT_MS      2000u
 #define INQUIRY_WORDS_MAX 128u
 #define INQUIRY_BYTES_MAX 4096u
 
@@ -25,6 +24,9 @@
     "NOLEADER No leader has reported to this node whether clients need a password; the command was not executed"
 #define ERR_CATCHING_UP                                                                                                \
     "LOADING This node has not caught up with the users of its cluster; the command was not executed"
+#define ERR_IN_DOUBT                                                                                                   \
+    "LOADING This node cannot verify the login: either it is wrong, or the node has not caught up with the users of "  \
+    "its cluster; try again, or at another node"
 
 static struct hf_rights_user *default_user(const struct hf_clients *clients)
 {
@@ -112,7 +114,7 @@ bool hf_login_readmit(struct hf_login *l)
         return false;
     }
     hf_login_reset(l);
-    l->has_asked = false;
+    l->news.is_continued = false;
     return true;
 }
 
@@ -162,6 +164,8 @@ static bool end_attempt(struct hf_login *l, struct hf_slice name, struct hf_righ
     const struct hf_clients *clients = l->clients;
 
     l->denial = user != NULL ? client_realm_denial(l, user) : NULL;
+    if (l->is_in_doubt && (!is_in || l->denial != NULL))
+        l->denial = ERR_IN_DOUBT;
     if (l->denial != NULL)
         is_in = false;
     else if (user)
@@ -266,58 +270,42 @@ static bool depends_on_news(struct hf_login *l, const struct hf_command *command
     return l->allowed == NULL;
 }
 
-/* When the reply to a linearizable read arrives, this node has the leader's users, unless it lags so far that the
- * leader had to answer the read. */
-void hf_login_news_query(struct hf_slice words[HF_LOGIN_NEWS_WORDS])
+/* Reports whether the command is a login, or needs one by the certificate, for which this node has no usable user. */
+static bool would_fail(const struct hf_login *l, const struct hf_command *command, const struct hf_args *args)
 {
-    words[0] = hf_slice_str(HF_COMMAND_READ_SETTING);
-    words[1] = hf_slice_str(HF_PASSWORDS_CHANGED);
-}
+    const struct hf_rights_user *user;
+    struct hf_slice name, password;
 
-void hf_login_on_news(struct hf_login *l, struct hf_slice flat)
-{
-    struct hf_reader in = hf_reader(flat);
-    struct hf_clients *clients = l->clients;
-    int64_t index;
-
-    if (hf_read_u8(&in) != HF_REPLY_ARRAY)
-        return;
-    (void)hf_read_u32(&in); /* two values: the index of the read, and the setting */
-    (void)hf_read_u8(&in);
-    clients->news_index = hf_read_u64(&in);
-    if (l->news_index == 0) {
-        l->news_index = clients->news_index;
-        l->news_deadline_ms = clients->env->boot_ms(clients->env) + NEWS_WAIT_MS;
-    }
-    if (hf_read_u8(&in) == HF_REPLY_BULK && hf_parse_int64(hf_read_slice(&in), &index) &&
-        (uint64_t)index > clients->revocation_index)
-        clients->revocation_index = (uint64_t)index;
+    if (!(command->flags & HF_CMD_NO_AUTH))
+        return l->is_certificate_open && hf_login_is_needed(l);
+    if (!find_password(command, args, &name, &password))
+        return false;
+    user = judge(l->clients, name, password);
+    return user == NULL || (user->tenant != NULL && user->tenant->realm == 0);
 }
 
 static bool lacks_news(const struct hf_login *l)
 {
-    return l->news_index != 0 && l->clients->config.rights != NULL &&
-           hf_rights_are_outdated(l->clients->config.rights, l->news_index);
+    return l->news.index != 0 && l->clients->config.rights != NULL &&
+           hf_rights_are_outdated(l->clients->config.rights, l->news.index);
 }
 
 bool hf_login_must_wait(struct hf_login *l, const struct hf_command *command, const struct hf_args *args,
                         bool is_redirected)
 {
     struct hf_clients *clients = l->clients;
-    bool knows_all = l->has_asked;
+    bool knows_all = l->news.is_continued;
 
-    l->has_asked = false;
+    l->news.is_continued = false;
     l->allowed = NULL;
     if (!knows_all)
-        l->news_index = 0;
-    if (lacks_news(l) && clients->env->boot_ms(clients->env) < l->news_deadline_ms) {
-        l->has_asked = true; /* another query takes about as long as the users do to arrive */
-        return true;
-    }
+        l->news.index = l->news.asked = 0;
+    if (lacks_news(l) && clients->env->boot_ms(clients->env) < l->news.deadline_ms)
+        return client_ask(l, HF_QUERY_NEWS); /* another query takes about as long as the users do to arrive */
     if (clients->config.refusal == NULL && needs_confirmation(l, command, is_redirected)) {
         /* Waits as long for a leader as any command does, and then for the confirmation, which follows at once.
          * After one wait in vain, the rest of a pipeline is refused without another. */
-        l->has_asked = true;
+        (void)client_ask(l, HF_QUERY_NEWS);
         return !knows_all || is_confirmation_near(clients);
     }
     if (l->user == NULL || (!knows_all && !l->is_certificate_open && !depends_on_news(l, command, args)))
@@ -326,15 +314,18 @@ bool hf_login_must_wait(struct hf_login *l, const struct hf_command *command, co
         const struct hf_node_status *status = clients->node->status(clients->node->data);
 
         knows_all = status->leader_id == status->node_id;
-        if (!knows_all && status->leader_id != 0 && clients->config.refusal == NULL) {
-            l->has_asked = true;
-            return true;
-        }
+        if (!knows_all && status->leader_id != 0 && clients->config.refusal == NULL)
+            return client_ask(l, HF_QUERY_NEWS);
     }
-    if (l->is_certificate_open && knows_all) {
-        l->is_certificate_open = false;
+    if (l->is_certificate_open && knows_all)
         login_by_certificate(l);
+    if (!l->is_challenged) {
+        l->is_in_doubt = false;
+        if (would_fail(l, command, args) && client_must_confirm(l))
+            return true;
     }
+    if (knows_all && !l->is_in_doubt)
+        l->is_certificate_open = false;
     return false;
 }
 
@@ -357,6 +348,8 @@ const char *hf_login_refusal(const struct hf_login *l, const struct hf_command *
     if (clients->revocation_index != 0 && is_login(command, args) &&
         hf_rights_passwords(clients->config.rights)->state.changed_index < clients->revocation_index)
         return "LOADING This node has not caught up with a change of passwords; log in later or at another node";
+    if (l->is_in_doubt && !(command->flags & HF_CMD_NO_AUTH) && would_fail(l, command, args))
+        return ERR_IN_DOUBT;
     if (l->certificate_denial != NULL && !(command->flags & HF_CMD_NO_AUTH))
         return l->certificate_denial;
     return NULL;

@@ -24,7 +24,7 @@ struct hf_kafka_kept {
 
 struct hf_kafka_news {
     struct hf_dispatch_req req;
-    struct hf_slice words[HF_LOGIN_NEWS_WORDS];
+    struct hf_login_words words;
 };
 
 /* ---- the end of a call ---------------------------------------------------------------------------- */
@@ -247,13 +247,12 @@ static void ask_leader(struct hf_kafka_flight *f)
 {
     if (f->news == NULL)
         f->news = hf_kafka_alloc(&f->call, 1, sizeof *f->news);
-    hf_login_news_query(f->news->words);
-    f->news->req = (struct hf_dispatch_req){.data = f,
-                                            .cb = on_news,
-                                            .command = hf_command_internal(f->news->words[0]),
-                                            .args = {f->news->words, HF_LOGIN_NEWS_WORDS}};
+    f->news->req = (struct hf_dispatch_req){.data = f, .cb = on_news};
     f->state = HF_KAFKA_ASKING;
-    hf_route_submit(f->conn->route, &f->news->req);
+    if (hf_login_query(&f->call.session->login, &f->news->words, &f->news->req))
+        hf_route_submit_to(f->conn->route, 0, &f->news->req);
+    else
+        hf_route_submit(f->conn->route, &f->news->req);
 }
 
 static void try_admission(struct hf_kafka_flight *f)

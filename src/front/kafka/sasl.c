@@ -88,6 +88,8 @@ static void conclude(struct hf_kafka_call *call, bool is_in, struct hf_slice tok
         call->closes = true;
     if (is_in)
         send_token(call, token);
+    else if (session->login.is_in_doubt)
+        hf_kafka_fail(call, HF_KAFKA_REQUEST_TIMED_OUT, NULL);
     else if (session->sasl->mechanism == PLAIN)
         refuse(call, "Authentication failed: the user name or password is wrong, or the user is disabled.");
     else
@@ -190,8 +192,10 @@ static void challenge(struct hf_kafka_call *call)
     send_token(call, e.server_first);
 }
 
+/* The proof of a right password fails if the salt is outdated, even if the node has caught up by then (R861). */
 static void read_verifiers(struct hf_kafka_call *call)
 {
+    call->session->login.is_challenged = true;
     hf_kafka_word_str(call, HF_COMMAND_VERIFIERS);
     hf_kafka_word(call, ((const struct hf_slice *)call->data)[1]);
     hf_kafka_submit_unchecked(call, challenge);

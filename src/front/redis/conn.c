@@ -214,7 +214,7 @@ static enum hf_outcome check_login(struct hf_net_conn *c, struct hf_reply *reply
         hf_reply_free(reply);
         hf_reply_error(reply, c->login.denial);
         c->client.close_after_reply = true;
-        return HF_OUTCOME_DENIED;
+        return c->login.is_in_doubt ? HF_OUTCOME_NO_LEADER : HF_OUTCOME_DENIED;
     }
     if (hf_reply_first_tag(hf_buf_slice(&reply->buf)) == HF_REPLY_ERROR)
         return HF_OUTCOME_NEEDS_LOGIN;

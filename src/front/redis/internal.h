@@ -110,6 +110,7 @@ struct hf_net_request {
     bool is_muted;
     bool wants_index;
     bool is_own;         /* submitted by the node, not by the client */
+    bool is_for_shard_0; /* whatever its slot is */
     struct hf_buf spare; /* the memory of an earlier reply; must be last, because it survives the reuse of the block */
 };
 

@@ -11,14 +11,11 @@
 
 void hf_net_login_ask_leader(struct hf_net_conn *c)
 {
-    struct hf_slice words[HF_LOGIN_NEWS_WORDS];
-    struct hf_net_request *request;
+    struct hf_net_request *request = hf_net_request_new(c, NULL, 0, sizeof(struct hf_login_words));
 
-    hf_login_news_query(words);
-    request = hf_net_request_new(c, hf_command_internal(words[0]), HF_LOGIN_NEWS_WORDS, 0);
     request->is_own = true;
     request->req.user = NULL;
-    memcpy(request->req.args.at, words, sizeof words);
+    request->is_for_shard_0 = hf_login_query(&c->login, (void *)request->req.args.at, &request->req);
     hf_net_request_submit(c, request, true);
 }
 

@@ -418,7 +418,10 @@ void hf_net_request_submit(struct hf_net_conn *c, struct hf_net_request *request
     if (!request->is_own)
         hf_net_leaderless_note(c, &request->req);
     hf_notify_reports_flush(c->net->notify);
-    hf_route_submit(hf_net_conn_route(c), &request->req);
+    if (request->is_for_shard_0)
+        hf_route_submit_to(hf_net_conn_route(c), 0, &request->req);
+    else
+        hf_route_submit(hf_net_conn_route(c), &request->req);
 }
 
 void hf_net_request_answer(struct hf_net_conn *c, struct hf_reply *reply, enum hf_outcome outcome, bool is_muted)

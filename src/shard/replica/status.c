@@ -193,6 +193,7 @@ struct hf_node_status *hf_replica_status_new(struct hf_replica *node)
     s->applied_index = hf_state_applied_index(node->state);
     if (s->commit_index < s->applied_index) /* after a start, until a leader reports the commit index */
         s->commit_index = s->applied_index;
+    s->users_index = hf_state_reported_index(node->state);
     s->durable_index = node->durable_index;
     s->snapshot_index = b->consensus.snapshot_index;
     s->voters = b->consensus.voters;
