@@ -8,7 +8,7 @@
 
 #include <inttypes.h>
 
-#define ERR_PORT "NOPERM tenants cannot use the cluster port, the Sentinel port or the web interface"
+#define ERR_PORT "NOPERM tenants cannot use the cluster port or the web interface"
 
 void client_unlist(struct hf_login *l)
 {

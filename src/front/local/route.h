@@ -4,6 +4,7 @@
 #ifndef HF_LOCAL_ROUTE_H
 #define HF_LOCAL_ROUTE_H
 
+#include "command/client.h"
 #include "command/command.h"
 #include "command/local_ops.h"
 #include "command/status.h"
@@ -48,9 +49,25 @@ uint64_t hf_sentinel_master(const struct hf_node_status *status);
  * none. */
 const char *hf_member_address(const struct hf_node_status *status, uint64_t id, bool is_for_cluster);
 
+struct hf_tenant_status {
+    struct hf_node_status status;
+    struct hf_node_peer_status peers[HF_SHARD_NODES_MAX];
+};
+/* Returns `own` for the root. For the realm of a tenant, it fills `t` with what a Sentinel may report about the shard
+ * of that realm (sentinel_tenant.c), and borrows the strings. `cluster` is NULL with one shard. */
+const struct hf_node_status *hf_tenant_status(const struct hf_node_status *own, const struct hf_cluster_view *cluster,
+                                              uint64_t realm, struct hf_tenant_status *t);
+/* The same for the client of a command. */
+const struct hf_node_status *hf_sentinel_status(const struct hf_local_ctx *cx, struct hf_tenant_status *t);
+/* Every node reports role:master to a tenant, so its clients would reject any replica. */
+static inline uint32_t hf_sentinel_n_replicas(const struct hf_local_ctx *cx, const struct hf_node_status *status)
+{
+    return cx->client->realm == 0 ? status->n_peers : 0;
+}
+
 /* Handles a command on the Sentinel port (sentinel_port.c). Returns true if `out` has the reply, which requires no
  * permissions, or false if the command must run as on other ports. */
-bool hf_sentinel_port_answers(const struct hf_local_ops *ops, const struct hf_command *command,
+bool hf_sentinel_port_answers(const struct hf_local_ctx *cx, const struct hf_command *command,
                               const struct hf_args *args, struct hf_reply *out);
 
 /* The name of a node in Redis Cluster and Sentinel replies, and run_id in INFO: 40 hex digits. */

@@ -1,5 +1,6 @@
 /* sentinel.c: the SENTINEL command. Every node acts as a Sentinel that monitors one master: the leader of its
- * shard, under the name in sentinel-name. redis/leader.c publishes the events about a new leader.
+ * shard, under the name in sentinel-name. redis/leader.c publishes the events about a new leader. A tenant's master
+ * is the leader of the tenant's shard (sentinel_tenant.c).
  *
  * The ordinary port accepts SENTINEL in addition to all other commands. The port of sentinel-listen acts only as a
  * Sentinel, and returns the Sentinel ports of the other nodes. */
@@ -131,7 +132,7 @@ static void put_master(struct hf_local_ctx *cx, const struct hf_node_status *sta
     put_text(&f, "role-reported", "master");
     put_silence(&f, "role-reported-time", silence_ms);
     put_number(&f, "config-epoch", status->term);
-    put_number(&f, "num-slaves", status->n_peers);
+    put_number(&f, "num-slaves", hf_sentinel_n_replicas(cx, status));
     put_number(&f, "num-other-sentinels", n_sentinels);
     put_number(&f, "quorum", n_voters / 2 + 1);
     put_number(&f, "failover-timeout", FAILOVER_TIMEOUT_MS);
@@ -141,15 +142,18 @@ static void put_master(struct hf_local_ctx *cx, const struct hf_node_status *sta
 
 static void local_masters(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
+    struct hf_tenant_status of_tenant;
+
     (void)args;
     hf_reply_array(out, 1);
-    put_master(cx, cx->ops->status(cx->ops->data), out);
+    put_master(cx, hf_sentinel_status(cx, &of_tenant), out);
 }
 
 /* node-redis asks the next Sentinel only after an error; it would ask a node that is cut off for ever. */
 static void local_master(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    const struct hf_node_status *status = cx->ops->status(cx->ops->data);
+    struct hf_tenant_status of_tenant;
+    const struct hf_node_status *status = hf_sentinel_status(cx, &of_tenant);
 
     if (!is_master(status, args->at[2], out))
         return;
@@ -161,7 +165,8 @@ static void local_master(struct hf_local_ctx *cx, const struct hf_args *args, st
 
 static void local_address(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    const struct hf_node_status *status = cx->ops->status(cx->ops->data);
+    struct hf_tenant_status of_tenant;
+    const struct hf_node_status *status = hf_sentinel_status(cx, &of_tenant);
     uint64_t master = hf_sentinel_master(status);
     struct hf_host_port at;
     char port[16];
@@ -203,7 +208,8 @@ static void put_replica(const struct hf_node_status *status, const char *master,
 /* Members whose address is not known yet are left out. */
 static void local_replicas(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    const struct hf_node_status *status = cx->ops->status(cx->ops->data);
+    struct hf_tenant_status of_tenant;
+    const struct hf_node_status *status = hf_sentinel_status(cx, &of_tenant);
     uint64_t leader = hf_sentinel_master(status);
     const char *master = leader != 0 ? address_of(cx, status, leader) : "";
     uint32_t n = 0;
@@ -212,11 +218,11 @@ static void local_replicas(struct hf_local_ctx *cx, const struct hf_args *args, 
     if (!is_master(status, args->at[2], out))
         return;
     mark = hf_reply_begin(out, HF_REPLY_ARRAY);
-    if (leader != 0 && leader != status->node_id) {
+    if (leader != 0 && leader != status->node_id && cx->client->realm == 0) {
         put_replica(status, master, own_address(cx, status), status->node_id, true, 0, status->applied_index, out);
         n++;
     }
-    for (uint32_t i = 0; i < status->n_peers; i++) {
+    for (uint32_t i = 0; i < hf_sentinel_n_replicas(cx, status); i++) {
         const struct hf_node_peer_status *peer = &status->peers[i];
 
         if (peer->id == leader || peer->client_address[0] == '\0')
@@ -230,7 +236,8 @@ static void local_replicas(struct hf_local_ctx *cx, const struct hf_args *args, 
 
 static void local_sentinels(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    const struct hf_node_status *status = cx->ops->status(cx->ops->data);
+    struct hf_tenant_status of_tenant;
+    const struct hf_node_status *status = hf_sentinel_status(cx, &of_tenant);
     uint32_t n = 0;
     size_t mark;
 
@@ -257,7 +264,8 @@ static void local_sentinels(struct hf_local_ctx *cx, const struct hf_args *args,
 
 static void local_ckquorum(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    const struct hf_node_status *status = cx->ops->status(cx->ops->data);
+    struct hf_tenant_status of_tenant;
+    const struct hf_node_status *status = hf_sentinel_status(cx, &of_tenant);
     uint32_t n_voters, n_near = hf_near_voters(status, &n_voters);
     char text[96];
 
@@ -277,7 +285,8 @@ static void local_ckquorum(struct hf_local_ctx *cx, const struct hf_args *args, 
 
 static void local_myid(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    const struct hf_node_status *status = cx->ops->status(cx->ops->data);
+    struct hf_tenant_status of_tenant;
+    const struct hf_node_status *status = hf_sentinel_status(cx, &of_tenant);
     char text[HF_RUN_ID_BYTES];
 
     (void)args;
@@ -289,8 +298,8 @@ static void local_myid(struct hf_local_ctx *cx, const struct hf_args *args, stru
 
 /* ADMIN gives the ACL categories, which scripts can observe and which therefore stay as released. */
 #define ROW(name_, arity_, local_)                                                                                     \
-    .name = (name_), .arity = (arity_), .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_ANY_USER,       \
-    .local = (local_)
+    .name = (name_), .arity = (arity_),                                                                                \
+    .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_ANY_USER | HF_CMD_TENANT, .local = (local_)
 #define DOC(since_, complexity_, args_, summary_)                                                                      \
     .doc = {.group = HF_GROUP_CLUSTER,                                                                                 \
             .summary = (summary_),                                                                                     \

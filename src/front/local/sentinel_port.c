@@ -17,8 +17,10 @@ static bool wants_section(const struct hf_args *args, const char *name)
 }
 
 /* No section `replication`: StackExchange.Redis would take a Sentinel with role:slave for a replica. */
-static void reply_info(const struct hf_node_status *status, const struct hf_args *args, struct hf_reply *out)
+static void reply_info(const struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
+    struct hf_tenant_status of_tenant;
+    const struct hf_node_status *status = hf_sentinel_status(cx, &of_tenant);
     uint64_t master = hf_sentinel_master(status);
     struct hf_buf text = {0};
     char run_id[HF_RUN_ID_BYTES];
@@ -39,7 +41,8 @@ static void reply_info(const struct hf_node_status *status, const struct hf_args
                       "%s# Sentinel\r\nsentinel_masters:1\r\nsentinel_tilt:0\r\n"
                       "master0:name=%s,status=%s,address=%.*s:%d,slaves=%" PRIu32 ",sentinels=%" PRIu32 "\r\n",
                       text.len != 0 ? "\r\n" : "", status->sentinel_name, hf_near_leader(status) != 0 ? "ok" : "odown",
-                      (int)at.host.len, (const char *)at.host.ptr, at.port, status->n_peers, n_sentinels);
+                      (int)at.host.len, (const char *)at.host.ptr, at.port, hf_sentinel_n_replicas(cx, status),
+                      n_sentinels);
     hf_reply_verbatim(out, hf_buf_slice(&text));
     hf_buf_free(&text);
 }
@@ -55,18 +58,18 @@ static bool is_command_of_sentinels(struct hf_slice name)
     return false;
 }
 
-bool hf_sentinel_port_answers(const struct hf_local_ops *ops, const struct hf_command *command,
+bool hf_sentinel_port_answers(const struct hf_local_ctx *cx, const struct hf_command *command,
                               const struct hf_args *args, struct hf_reply *out)
 {
     if (is_command_of_sentinels(args->at[0]))
         return false;
     if (hf_slice_is(args->at[0], "info")) {
-        reply_info(ops->status(ops->data), args, out);
+        reply_info(cx, args, out);
     } else if (hf_slice_is(args->at[0], "role")) {
         hf_reply_array(out, 2);
         hf_reply_bulk_str(out, "sentinel");
         hf_reply_array(out, 1);
-        hf_reply_bulk_str(out, ops->status(ops->data)->sentinel_name);
+        hf_reply_bulk_str(out, cx->ops->status(cx->ops->data)->sentinel_name);
     } else {
         hf_reply_errorf(out, "ERR unknown command '%s': this port is only a Sentinel (sentinel-listen)", command->name);
     }

@@ -154,6 +154,8 @@ struct hf_notify {
     struct hf_list conns; /* in the order of attachment */
     bool is_ready;        /* the node has applied the entries that its log had at the start */
     bool is_closing;
+    uint32_t n_sentinel_subscriptions;
+    char told_leader[HF_NOTIFY_ADDRESS_BYTES];
     struct {
         struct hf_table table;
         struct hf_list patterns; /* newest first */

@@ -40,6 +40,8 @@ struct hf_notify_events {
     /* Held replies have been released, or client->killed has been set. */
     void (*wake)(struct hf_notify_conn *c);
     bool (*has_requests_in_flight)(struct hf_notify_conn *c);
+    /* The realm of this connection has begun to need hf_notify_visit_sentinels. */
+    void (*wants_leader)(struct hf_notify_conn *c);
     /* NULL if the node has no users. */
     const struct hf_rights_user *(*user)(struct hf_notify_conn *c);
 };
@@ -96,6 +98,11 @@ bool hf_notify_may_listen(const struct hf_notify_conn *c, const struct hf_acl_us
 bool hf_notify_is_subscribed(const struct hf_notify_conn *c, struct hf_slice channel);
 /* Sends a message to the subscribers on this node only. */
 void hf_notify_deliver(struct hf_notify *nt, struct hf_slice channel, struct hf_slice message, bool is_shard);
+#define HF_NOTIFY_ADDRESS_BYTES 256
+/* Visits the root, and each realm in which a client subscribes to Sentinel events. The caller keeps the address of the
+ * last leader in `told`, which is initially empty. */
+typedef void hf_notify_sentinel_cb(void *arg, struct hf_notify *nt, uint64_t realm, char told[HF_NOTIFY_ADDRESS_BYTES]);
+void hf_notify_visit_sentinels(struct hf_notify *root, hf_notify_sentinel_cb *cb, void *arg);
 
 /* Parses the value of notify-keyspace-events. */
 uint32_t hf_notify_event_classes(const char *letters);

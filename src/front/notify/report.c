@@ -215,8 +215,7 @@ void hf_notify_reports_note(struct hf_notify_conn *c, struct hf_notify_topic *t)
     HF_LIST_EACH (struct target, r, &nt->reports.targets, in_targets)
         update_queue(r, t);
     /* No client can publish in a Sentinel channel, so its count is not worth a wait for a leader that may be dead. */
-    if (!c->is_closing && (c->nt != nt || !hf_is_sentinel_channel(hf_notify_topic_name(t))) &&
-        hf_notify_reports_are_on(nt))
+    if (!c->is_closing && !hf_is_sentinel_channel(hf_notify_topic_name(t)) && hf_notify_reports_are_on(nt))
         hold_replies(c);
     schedule(nt);
 }

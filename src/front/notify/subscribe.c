@@ -102,9 +102,22 @@ static struct hf_notify_subscription *find_subscription(struct hf_notify_conn *c
     return NULL;
 }
 
+/* A pattern such as * does not count on the ordinary port, because a tenant's application does not expect the events.
+ */
+static void count_sentinel(struct hf_notify_conn *c, const struct hf_notify_topic *t, bool is_added)
+{
+    if (c->nt == c->nt->root || !(c->client->is_sentinel || hf_is_sentinel_channel(hf_notify_topic_name(t))))
+        return;
+    if (!is_added && --c->nt->n_sentinel_subscriptions == 0)
+        c->nt->told_leader[0] = '\0';
+    if (is_added && c->nt->n_sentinel_subscriptions++ == 0)
+        c->nt->config.front->wants_leader(c);
+}
+
 static void count_change(struct hf_notify_conn *c, struct hf_notify_topic *t, bool is_added)
 {
     hf_notify_relayed_count(c, t, is_added);
+    count_sentinel(c, t, is_added);
     if (hf_subscription_is_told(t->kind) && !c->client->is_sentinel) {
         t->n_counted = is_added ? t->n_counted + 1 : t->n_counted - 1;
         if (c->nt == c->nt->root)
@@ -325,6 +338,14 @@ void hf_notify_deliver(struct hf_notify *nt, struct hf_slice channel, struct hf_
 {
     deliver(nt, channel, message, is_shard,
             !is_shard && hf_is_sentinel_channel(channel) ? FOR_ALL : audience_of_feed(nt));
+}
+
+void hf_notify_visit_sentinels(struct hf_notify *root, hf_notify_sentinel_cb *cb, void *arg)
+{
+    cb(arg, root, 0, root->told_leader);
+    HF_LIST_EACH (struct hf_notify, nt, &root->realms.list, realm.in_realms)
+        if (nt->n_sentinel_subscriptions != 0)
+            cb(arg, nt, nt->realm.feed.realm, nt->told_leader);
 }
 
 void hf_notify_deliver_event(struct hf_notify *nt, struct hf_slice channel, struct hf_slice message)

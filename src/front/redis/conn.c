@@ -543,7 +543,8 @@ static bool run_command(struct hf_net_conn *c, const struct hf_command *command,
         hf_reply_error(&reply, "NOAUTH Authentication required.");
         hf_net_multi_refused(c, command, &reply);
         answer_as(c, &reply, HF_OUTCOME_NEEDS_LOGIN);
-    } else if (c->client.is_sentinel && hf_sentinel_port_answers(&net->ops, command, args, &reply)) {
+    } else if (c->client.is_sentinel &&
+               hf_sentinel_port_answers(&(struct hf_local_ctx){&c->client, &net->ops}, command, args, &reply)) {
         answer(c, &reply);
     } else if (needs_permission(c, command) && !hf_login_may_run(&c->login, command, args, &reply)) {
         hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);

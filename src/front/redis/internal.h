@@ -221,7 +221,6 @@ struct hf_net {
         bool is_here;      /* this node serves the clients of the cluster port */
         char address[256]; /* otherwise they are redirected here; "" = no node is known */
         uint64_t looked_ms;
-        char told[256];       /* the leader's address as last announced to Sentinel clients; "" = none yet */
         uint64_t lost_ms;     /* when this node lost its leader; 0 = it has one */
         uint64_t isolated_ms; /* likewise, but 0 while the node serves only other shards */
         uint32_t n_closed;    /* connections closed for that reason and not logged yet */

@@ -137,9 +137,9 @@ void hf_net_send_away(struct hf_net_conn *c, const struct hf_command *command, c
 
 /* ---- Sentinel ------------------------------------------------------------------------------------ */
 
-static void deliver(struct hf_net *net, const char *channel, struct hf_buf *text)
+static void deliver(struct hf_notify *nt, const char *channel, struct hf_buf *text)
 {
-    hf_notify_deliver(net->notify, hf_slice_str(channel), hf_buf_slice(text), false);
+    hf_notify_deliver(nt, hf_slice_str(channel), hf_buf_slice(text), false);
     text->len = 0;
 }
 
@@ -153,14 +153,15 @@ static void put_address(struct hf_buf *text, const char *address)
 
 /* As a Sentinel does after a failover: the new master, and each of its replicas. Some clients listen to the one, some
  * to the others. */
-static void tell(struct hf_net *net, const struct hf_node_status *status, uint64_t leader, const char *address)
+static void tell(struct hf_notify *nt, const struct hf_node_status *status, uint64_t leader, const char *former,
+                 const char *address)
 {
     struct hf_buf text = {0};
 
     hf_buf_printf(&text, "%s", status->sentinel_name);
-    put_address(&text, net->leader.told);
+    put_address(&text, former);
     put_address(&text, address);
-    deliver(net, "+switch-master", &text);
+    deliver(nt, "+switch-master", &text);
     for (uint32_t i = 0; i <= status->n_peers; i++) {
         bool is_self = i == status->n_peers;
         const char *replica = is_self ? status->client_address : status->peers[i].client_address;
@@ -172,9 +173,30 @@ static void tell(struct hf_net *net, const struct hf_node_status *status, uint64
         put_address(&text, replica);
         hf_buf_printf(&text, " @ %s", status->sentinel_name);
         put_address(&text, address);
-        deliver(net, "+slave", &text);
+        deliver(nt, "+slave", &text);
     }
     hf_buf_free(&text);
+}
+
+struct survey {
+    const struct hf_node_status *own;
+    const struct hf_cluster_view *cluster;
+};
+
+/* A split changes the leader of a tenant like a failover. */
+static void announce(void *arg, struct hf_notify *nt, uint64_t realm, char told[HF_NOTIFY_ADDRESS_BYTES])
+{
+    const struct survey *survey = arg;
+    struct hf_tenant_status of_tenant;
+    const struct hf_node_status *status = hf_tenant_status(survey->own, survey->cluster, realm, &of_tenant);
+    uint64_t leader = hf_near_leader(status);
+    const char *address = leader != 0 ? hf_member_address(status, leader, false) : "";
+
+    if (address[0] == '\0' || strcmp(address, told) == 0)
+        return;
+    if (told[0] != '\0')
+        tell(nt, status, leader, told, address);
+    snprintf(told, HF_NOTIFY_ADDRESS_BYTES, "%s", address);
 }
 
 /* A new cluster is at level 1 until its members have met; their own levels show then whether one is old. */
@@ -191,7 +213,6 @@ void hf_net_leader_look(struct hf_net *net)
 {
     const struct hf_node_status *status = net->ops.status(net->ops.data);
     uint64_t leader = hf_near_leader(status);
-    const char *address = leader != 0 ? hf_member_address(status, leader, false) : "";
 
     net->leader.is_stale = true;
     net->leader.may_be_old = has_old_member(status);
@@ -203,11 +224,7 @@ void hf_net_leader_look(struct hf_net *net)
         net->leader.isolated_ms = 0;
     else if (net->leader.isolated_ms == 0)
         net->leader.isolated_ms = net->env->boot_ms(net->env);
-    if (address[0] == '\0' || strcmp(address, net->leader.told) == 0)
-        return;
-    if (net->leader.told[0] != '\0')
-        tell(net, status, leader, address);
-    snprintf(net->leader.told, sizeof net->leader.told, "%s", address);
+    hf_notify_visit_sentinels(net->notify, announce, &(struct survey){status, net->cluster});
 }
 
 static void on_timer(struct hf_timer *timer)

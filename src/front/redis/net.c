@@ -277,13 +277,18 @@ static bool notify_has_requests_in_flight(struct hf_notify_conn *c)
     return HF_CONTAINER_OF(c, struct hf_net_conn, notify)->in_flight != 0;
 }
 
+static void notify_wants_leader(struct hf_notify_conn *c)
+{
+    hf_net_leader_changed(HF_CONTAINER_OF(c, struct hf_net_conn, notify)->net);
+}
+
 static const struct hf_rights_user *notify_user(struct hf_notify_conn *c)
 {
     return HF_CONTAINER_OF(c, struct hf_net_conn, notify)->login.user;
 }
 
 static const struct hf_notify_events notify_events = {notify_push, notify_wake, notify_has_requests_in_flight,
-                                                      notify_user};
+                                                      notify_wants_leader, notify_user};
 
 void hf_net_want_events(struct hf_net *net, uint32_t classes)
 {
@@ -386,7 +391,7 @@ static void on_accept_cluster(void *data, struct hf_stream *s)
 
 static void on_accept_sentinel(void *data, struct hf_stream *s)
 {
-    hf_net_conn_accept(data, s, NULL, false)->client.is_sentinel = true;
+    hf_net_conn_accept(data, s, NULL, true)->client.is_sentinel = true;
 }
 
 int hf_net_listen(struct hf_net *net, enum hf_net_port port, const char *address, bool is_tls)
@@ -476,6 +481,7 @@ void hf_net_set_shards(struct hf_net *net, const struct hf_cluster_view *cluster
                        uint32_t shard)
 {
     net->cluster = cluster;
+    hf_net_leader_changed(net); /* that of a tenant may have */
     hf_notify_set_shards(net->notify, cluster != NULL, map, shard);
 }
 

@@ -301,6 +301,10 @@ static bool may_run(struct script_call *call, const struct hf_command *row, cons
     const struct world *w = call->data;
     struct hf_reply refusal = {.discard = true};
 
+    /* Release 0.5.0 had no SENTINEL in realms. A script cannot call it, and must get the same result in every release.
+     */
+    if ((row->flags & HF_CMD_ANY_USER) && hf_store_entered(w->store) != 0)
+        return false;
     return !hf_realm_forbids(w->store, row) && script_may_call(w->user, w->user_name, row, words, &refusal);
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "command/client.h"
+#include "common/common.h"
 #include "local/client.h"
 
 #include <string.h>
@@ -145,6 +146,19 @@ bool hf_rights_needs_level(const struct hf_rights *r, const struct hf_command *c
     (void)command;
     (void)args;
     return false;
+}
+
+bool hf_rights_has_users(const struct hf_rights *r)
+{
+    (void)r;
+    return false;
+}
+
+bool hf_common_progress_decode(struct hf_slice bytes, struct hf_common_progress *out)
+{
+    (void)bytes;
+    (void)out;
+    HF_UNREACHABLE();
 }
 
 uint64_t hf_tenants_account(const struct hf_rights_user *u)

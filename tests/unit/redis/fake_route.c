@@ -25,6 +25,12 @@ void hf_route_submit(struct hf_route *route, struct hf_dispatch_req *req)
     hf_lane_submit(LANE(route), req);
 }
 
+void hf_route_submit_to(struct hf_route *route, uint32_t shard, struct hf_dispatch_req *req)
+{
+    (void)shard;
+    hf_lane_submit(LANE(route), req);
+}
+
 bool hf_route_unblock(struct hf_route *route, enum hf_unblock how)
 {
     return hf_lane_unblock(LANE(route), how);
