@@ -1,11 +1,12 @@
 // A client that finds the leader by itself, as docs/use/clients.md shows: it writes on while the leader is killed, goes to
 // the next one, and finds everything that was acknowledged. Usage: node leader_test.js KIND PORT... ; the runner kills
-// the leader when this prints "READY", and writes the port of each later one to standard input.
+// the leader when this prints "READY", and writes the port of each later one to standard input. LOGIN can be USER:PASSWORD.
 'use strict';
 const assert = require('node:assert');
 const readline = require('node:readline');
 const [kind, ...ports] = process.argv.slice(2);
 const nodes = ports.map((port) => ({ host: '127.0.0.1', port: Number(port) }));
+const [username, password] = process.env.LOGIN?.split(':') ?? [];
 
 const kinds = {
   'ioredis-cluster': async () => {
@@ -16,7 +17,8 @@ const kinds = {
   },
   'ioredis-sentinel': async () => {
     const Redis = require('ioredis');
-    const client = new Redis({ sentinels: nodes, name: 'mymaster' });
+    const client = new Redis({ sentinels: nodes, name: 'mymaster', username, password,
+      sentinelUsername: username, sentinelPassword: password });
     return { client, master: () => String(client.stream?.remotePort), close: () => client.disconnect() };
   },
   'redis-cluster': async () => {
@@ -30,7 +32,8 @@ const kinds = {
   'redis-sentinel': async () => {
     const { createSentinel } = require('redis');
     const client = createSentinel({ name: 'mymaster', sentinelRootNodes: nodes,
-      nodeClientOptions: { socket: { reconnectStrategy: (attempts) => attempts < 5 && 100 } } });
+      sentinelClientOptions: { username, password },
+      nodeClientOptions: { username, password, socket: { reconnectStrategy: (attempts) => attempts < 5 && 100 } } });
     await client.connect();
     return { client, master: () => String(client.getMasterNode()?.port), close: () => client.destroy() };
   },

@@ -1,5 +1,6 @@
 """What leader_test.js does, with redis-py. Usage: leader_test.py KIND PORT..."""
 import logging
+import os
 import sys
 import threading
 import time
@@ -10,12 +11,14 @@ from redis.sentinel import Sentinel
 
 logging.disable()  # it writes each failed attempt to standard error
 kind, *ports = sys.argv[1:]
+login = dict(zip(("username", "password"), os.environ["LOGIN"].split(":"))) if "LOGIN" in os.environ else {}
 
 
 def connect():
     if kind == "python-cluster":
         return RedisCluster(startup_nodes=[ClusterNode("127.0.0.1", int(port)) for port in ports])
-    return Sentinel([("127.0.0.1", int(port)) for port in ports]).master_for("mymaster")
+    nodes = [("127.0.0.1", int(port)) for port in ports]
+    return Sentinel(nodes, sentinel_kwargs=login, **login).master_for("mymaster")
 
 
 def master(key):

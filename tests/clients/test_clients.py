@@ -14,6 +14,8 @@ from clusters import cluster_with_relays  # noqa: E402
 from harness import CLEAN, HOLDFASTD, PATIENCE, Cluster, Skip, free_ports, only_in_full, run_tests  # noqa: E402
 from harness import wait_for  # noqa: E402
 from programs import debian_python, through_a_failover  # noqa: E402
+from shards import SLOTS, Sharded  # noqa: E402
+from tenants import create, name_with_slot, password_of  # noqa: E402
 
 
 def test_ioredis():
@@ -46,28 +48,29 @@ def test_hiredis():
     through_a_failover([os.path.abspath(os.environ.get("HIREDIS_TEST", "build/tests/clients/hiredis_test"))])
 
 
-def follow_the_leader(c, ways, port_of, fault):
+def follow_the_leader(c, ways, port_of, fault, members=None, env=None):
     """Runs the clients of docs/use/clients.md at once, each with the leader as the first node that it knows. After
-    fault(leader) all of them must find the next leader. port_of(way, node) is the port at which they look for it."""
-    programs = []
-    old = c.leader()
+    fault(leader) all of them must find the next leader. port_of(way, node) is the port at which they look for it.
+    `members` are the nodes of their shard, if there are several."""
+    programs, members = [], members or c.nodes
+    old = c.leader(members)
     others = [n for n in c.nodes if n is not old]
     try:
         for way in ways:
             for command in (["node", "leader_test.js", f"ioredis-{way}"], ["node", "leader_test.js", f"redis-{way}"],
                             [debian_python("redis", "python3-redis"), "leader_test.py", f"python-{way}"]):
                 p = subprocess.Popen(command + [str(port_of(way, n)) for n in (old, *others)], stdin=subprocess.PIPE,
-                                     stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, cwd=HERE)
+                                     stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, cwd=HERE, env=env)
                 programs.append((command[2], way, p))
         for name, _, p in programs:
             assert p.stdout.readline() == "READY\n", (name, p.stderr.read())
-        old = c.leader()
+        old = c.leader(members)
         fault(old)
         leaders = set()
 
         def have_finished():
             """On a busy machine the leader may change again before a slow client has arrived at it."""
-            leader = c.leader([n for n in c.nodes if n is not old])
+            leader = c.leader([n for n in members if n is not old])
             for _, way, p in programs:
                 if leader not in leaders:
                     with contextlib.suppress(BrokenPipeError):
@@ -90,6 +93,17 @@ def test_clients_that_follow_the_leader():
     with Cluster(3).with_cluster_ports() as c:
         follow_the_leader(c, ("cluster", "sentinel"), lambda way, n: n.cluster_port if way == "cluster" else n.port,
                           lambda leader: leader.kill())
+
+
+def test_clients_of_a_tenant_follow_the_leader_of_its_shard():
+    """After the first node, they ask one of another shard."""
+    with Sharded(1, voters=1, room=3) as c:
+        members, name = [c.add_idle(machine) for machine in "abc"], name_with_slot(range(SLOTS // 2, SLOTS))
+        create(c, name)
+        c.split(nodes=members)
+        follow_the_leader(c, ("sentinel",), lambda _, n: n.port, lambda leader: leader.kill(), members,
+                          {**os.environ, "LOGIN": f"{name}:{password_of(name)}"})
+        assert c.call("DBSIZE") == 0
 
 
 def test_clients_that_notice_the_death_of_the_leader_before_the_sentinels():

@@ -15,8 +15,9 @@ ADMINISTRATION = {"ACL", "CLIENT", "CONFIG", "HF.MEMBER", "HF.SHARD", "HF.TENANT
 # The tests that are omitted, by a part of their name, and what they use that a tenant does not have.
 ONLY_IN_THE_ROOT = {
     "clients_that_follow_the_leader": "the cluster port",
-    "before_the_sentinels": "Sentinel",
-    "leave_a_leader_that_is_cut_off": "Sentinel",
+    "clients_of_a_tenant": "the administration of tenants",
+    "before_the_sentinels": "the addresses of the other Sentinel ports",
+    "leave_a_leader_that_is_cut_off": "the addresses of the other Sentinel ports",
     "the_order_pipeline": "a cluster of its own",
     "a_user_is_managed": "the administration of users",
     "reaches_a_named_database": "named databases",

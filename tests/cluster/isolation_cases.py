@@ -222,6 +222,10 @@ hf.group|offset: group topic 0
 hf.group|offsets hf.group|describe hf.group|delete: group
 hf.group|reset: group topic FIRST
 
+sentinel|get-master-addr-by-name sentinel|master sentinel|ckquorum: mymaster
+sentinel|replicas sentinel|slaves sentinel|sentinels: mymaster
+sentinel|masters sentinel|myid:
+
 sql.query: "SELECT * FROM rows"
 sql.query: "SELECT name FROM sqlite_schema" # rows
 sql.query: DATABASE {{database}} "SELECT * FROM rows"
@@ -246,7 +250,8 @@ AFTER_USE = {"sql.database|alter", "sql.database|dismiss", "sql.database|list", 
              "sql.export", "hf.tenant|complete"}
 # The numbers in these replies depend on the clock, the connection or the cluster.
 VARYING = {"time", "hello", "client|id", "client|info", "wait", "waitaof", "hf.token", "hf.wait", "info",
-           "object|idletime", "xinfo|consumers", "hf.watch", "acl|genpass", "sql.run", "sql.pages|nodes"}
+           "object|idletime", "xinfo|consumers", "hf.watch", "acl|genpass", "sql.run", "sql.pages|nodes",
+           "sentinel|master", "sentinel|masters", "sentinel|sentinels", "sentinel|ckquorum", "sentinel|myid"}
 
 
 def command_cases():

@@ -7,7 +7,9 @@ import certificates
 from clusters import add_sentinel_ports, cluster_with_relays
 from harness import Cluster, Conn, Remote, ReplyError, free_ports, run_tests, wait_for
 from releases import old_server
-from replies import answer, as_map
+from replies import answer, as_map, connect_as
+from shards import SLOTS, Sharded
+from tenants import create, name_with_slot, password_of
 
 
 def other_sentinels(conn):
@@ -76,6 +78,81 @@ def test_members_of_an_older_release_accept_the_sentinel_address():
         assert [node.call("INCR", "n") for node in c.nodes] == [1, 2, 3]
         wait_for("all to know each other", lambda: all(len(other_sentinels(n.conn())) == 2 for n in c.nodes))
         assert other_sentinels(Conn(ports[a])) == {ports[b]}
+
+
+def as_tenant(node, name):
+    return connect_as(node, name, password_of(name))
+
+
+def master_for(node, name):
+    with contextlib.closing(as_tenant(node, name)) as conn:
+        address = conn.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+        return address and int(address[1])
+
+
+def test_r862_the_sentinel_of_a_tenant_shows_only_addresses():
+    c = Cluster(3)
+    ports = add_sentinel_ports(c.nodes)
+    with c:
+        leader, (node, successor) = c.prevent_elections().leader(), c.followers()
+        create(leader, "a"), create(leader, "b")
+        ordinary, special = as_tenant(node, "a"), connect_as(Remote(ports[node]), "a", password_of("a"))
+
+        def look():
+            return [conn.call(*line.split()) for conn in (ordinary, special) for line in (
+                "SENTINEL MASTERS", "SENTINEL MASTER mymaster", "SENTINEL REPLICAS mymaster", "SENTINEL MYID",
+                "SENTINEL SENTINELS mymaster", "SENTINEL CKQUORUM mymaster", "INFO sentinel", "ROLE")]
+        assert master_for(node, "a") == master_for(leader, "a") == leader.port
+        assert ordinary.call("ROLE")[0] == b"master" and special.call("ROLE")[0] == b"sentinel"
+        assert other_sentinels(ordinary) == {leader.port, successor.port} and other_sentinels(special) == set()
+        assert ordinary.call("SENTINEL", "REPLICAS", "mymaster") == []
+        assert "only a Sentinel" in str(answer(special, "GET", "k"))
+        assert ordinary.call("EVAL", "return redis.acl_check_cmd('sentinel', 'masters')", 0) is None  # as in 0.5.0
+        before = look()
+
+        listeners = as_tenant(node, "a"), connect_as(Remote(ports[node]), "a", password_of("a"))
+        for conn in listeners:
+            conn.call("SUBSCRIBE", "+switch-master")
+        application = as_tenant(node, "b")
+        application.call("PSUBSCRIBE", "*")
+        for old, new in (leader, successor), (successor, leader):
+            old.call("HF.TRANSFER", new.number)
+            for conn in listeners:
+                assert conn.read()[2].decode() == f"mymaster 127.0.0.1 {old.port} 127.0.0.1 {new.port}"
+        assert application.call("PING") == [b"pong", b""]
+
+        # The term and the log have changed, and a member is down.
+        successor.stop()
+        wait_for("the root to see that", lambda: "s_down" in repr(node.call("SENTINEL", "REPLICAS", "mymaster")))
+        assert look() == before
+        leader.kill()
+        wait_for("NOLEADER", lambda: str(answer(ordinary, "SENTINEL", "MASTER", "mymaster")).startswith("NOLEADER"))
+
+
+def test_the_sentinel_of_a_tenant_follows_a_split_and_a_failover():
+    with Sharded(1, voters=1, room=3) as c:
+        first, moves, stays = c.nodes[0], name_with_slot(range(SLOTS // 2, SLOTS)), name_with_slot(range(SLOTS // 2))
+        create(first, moves), create(first, stays)
+        listener, unmoved = as_tenant(first, moves), as_tenant(first, stays)
+        for conn in listener, unmoved:
+            conn.call("SUBSCRIBE", "+switch-master")
+
+        def expect(members):
+            leader = c.leader(members)
+            while not listener.read()[2].endswith(b" %d" % leader.port):
+                pass
+            for node in first, *members:
+                wait_for("the leaders", lambda: (master_for(node, moves), master_for(node, stays)) == (
+                    leader.port, first.port))
+            return leader
+        members = [c.add_idle(machine) for machine in "abc"]
+        c.split(nodes=members)
+        old = expect(members)
+        assert other_sentinels(as_tenant(first, moves)) == {node.port for node in members}
+        assert other_sentinels(as_tenant(old, stays)) == {first.port}
+        old.kill()
+        expect([node for node in members if node is not old])
+        assert unmoved.call("PING") == [b"pong", b""]
 
 
 def replies_until_the_end(conn):

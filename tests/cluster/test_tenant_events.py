@@ -335,7 +335,7 @@ def test_gap_closes_listeners():
 
 
 def test_new_leader_and_installed_copy():
-    """Only the root receives Sentinel's events. A copy of the state is a gap."""
+    """In a tenant, a wildcard does not ask for Sentinel's events. A copy of the state is a gap."""
     only_in_full()
     with Cluster(3, extra=SMALL) as c, logins() as connect:
         a, (node, successor) = new_tenant(c.leader()), c.followers()

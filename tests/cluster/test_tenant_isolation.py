@@ -48,6 +48,8 @@ def comparable(name, reply):
     """Omits revisions, times, UUIDs, and the order of elements, which differs between stores."""
     if isinstance(reply, (list, tuple, dict)):
         parts = reply.items() if isinstance(reply, dict) else reply
+        if name == "sentinel|sentinels":  # it has a map for each other member; test_sentinel.py checks those
+            parts = [part for part in parts if not isinstance(part, dict)]
         texts = [comparable(name, part) for part in parts]
         if name == "sql.pages|nodes":  # the clusters differ in their number of members
             texts = set(texts)

@@ -7,7 +7,7 @@ import re
 
 import certificates
 from browser import Page, code_of
-from clusters import Audited, add_sentinel_ports
+from clusters import Audited
 from harness import PATIENCE, Cluster, Conn, ReplyError, free_ports, only_in_full, run_tests, wait_for
 from hrana_wire import Stream
 from kafka_clients import Login
@@ -151,19 +151,18 @@ def test_r597_a_login_works_at_once_and_ends_with_its_realm():
 def test_other_ports_and_administration_are_refused():
     c, port = Cluster(1).with_cluster_ports(), free_ports(1)
     node = c.nodes[0]
-    sentinel = add_sentinel_ports(c.nodes)[node]
     node.extra += [*certificates.settings(port), "--tls-auth-clients-user", "CN"]
     with c:
         create(node, "alice")
-        for conn in Conn(node.cluster_port), Conn(sentinel):
-            assert error_of(conn, "AUTH", "alice", "wrong").startswith("WRONGPASS")
-            assert "tenants cannot use" in error_of(conn, "AUTH", "alice", password_of("alice")) and is_closed(conn)
+        conn = Conn(node.cluster_port)
+        assert error_of(conn, "AUTH", "alice", "wrong").startswith("WRONGPASS")
+        assert "tenants cannot use" in error_of(conn, "AUTH", "alice", password_of("alice")) and is_closed(conn)
         assert "tenants cannot use" in error_of(Conn(node.cluster_port), "HF.TENANT", "USE", "alice")
         assert code_of(Page(node).login, "alice", password_of("alice")) == 403
         conn = certificates.SecureConn(port, "alice")
         assert conn.call("SET", "k", "v") == "OK" and node.call("DBSIZE") == 0
         for line in ("MONITOR", "SYNC", "ACL LIST", "ACL LOG", "ACL SETUSER x", "SLOWLOG GET", "CLIENT PAUSE 1",
-                     "HF.NODE 1 INFO", "HF.TENANT LIST", "HF.MEMBER LIST", "SENTINEL MASTERS", "MEMORY STATS",
+                     "HF.NODE 1 INFO", "HF.TENANT LIST", "HF.MEMBER LIST", "MEMORY STATS",
                      "HF.READ eventual ACL USERS"):
             assert error_of(conn, *line.split()).startswith("NOPERM"), line
         admin = Conn(node.port)

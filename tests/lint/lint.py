@@ -105,7 +105,7 @@ LAYERS = {
     "front": {
         "local": "mesh common placement script coord dump group sql stream topic transaction types command store resp "
                  "acl tenant entry",
-        "client": "acl audit command local pipeline sql store tls uv mesh",
+        "client": "acl audit command common dispatch local pipeline sql store tls uv mesh",
         "load": "command dispatch sql acl",
         "notify": "acl command local dispatch mesh store",
         "redis": "acl audit client resp command local dispatch load mesh notify pipeline route sql tls",

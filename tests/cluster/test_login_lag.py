@@ -1,0 +1,150 @@
+#!/usr/bin/env python3
+"""A node that may lack a new user or password returns a temporary error for its login, in every protocol (R861).
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_login_lag.py [part of a test's name ...]"""
+import concurrent.futures
+
+import certificates
+from browser import Page, code_of
+from clusters import ShimCluster
+from harness import Cluster, free_ports, run_tests, wait_for
+from hrana_wire import Refused as SqlRefused
+from hrana_wire import Stream
+from kafka_clients import Login, Refused
+from relay import Relay, Relays
+from replies import connect_as, error_of, outcome, outcomes
+from shards import Sharded
+from tenants import create, password_of
+
+ALL = ("on", "~*", "+@all")
+IN_DOUBT = "LOADING This node cannot verify the login"
+
+
+def by_redis(node, *words):
+    reply = outcome(node, *words)
+    return {"WRONGPASS": "wrong", "LOADING": "later"}[reply.split()[0]] if " " in reply else "in"
+
+
+def by_kafka(node, mechanism, user, password):
+    try:
+        Login(node, mechanism).enter(user, password)
+    except Refused:
+        return "wrong"
+    except ConnectionError:
+        return "later"
+    return "in"
+
+
+def by_sql(node, user, password):
+    try:
+        Stream(node, f"{user}:{password}").call()
+    except SqlRefused as e:
+        return {(401, "WRONGPASS"): "wrong", (503, "LOADING"): "later"}[e.args[:2]]
+    return "in"
+
+
+def by_page(node, user, password):
+    """The page refuses the right password of a tenant with 403."""
+    return {200: "in", 403: "in", 401: "wrong", 503: "later"}[code_of(Page(node).login, user, password)]
+
+
+def verdicts(node, *logins, scram=True):
+    """Tries each (user, password) in all ways at once, and returns the set of results."""
+    ways = [lambda *login: by_redis(node, "AUTH", *login), lambda *login: by_redis(node, "HELLO", 2, "AUTH", *login),
+            lambda *login: by_kafka(node, "PLAIN", *login), lambda *login: by_sql(node, *login),
+            lambda *login: by_page(node, *login)] + [lambda *login: by_kafka(node, "SCRAM-SHA-256", *login)] * scram
+    with concurrent.futures.ThreadPoolExecutor(len(ways) * len(logins)) as pool:
+        return {attempt.result() for attempt in [pool.submit(way, *login) for way in ways for login in logins]}
+
+
+def add_logins(node):
+    """Returns logins that differ in what is new about them."""
+    create(node, "acme")
+    node.call("ACL", "SETUSER", "new", ">pw", *ALL)
+    node.call("ACL", "SETUSER", "known", ">second")
+    return ("acme", password_of("acme")), ("new", "pw"), ("known", "second")
+
+
+def test_r861_a_follower_that_lags_behind_its_leader():
+    with ShimCluster(3).with_kafka().with_sql() as c:
+        leader, node = c.prevent_elections().leader(), c.followers()[0]
+        leader.call("ACL", "SETUSER", "known", ">first", *ALL)
+        for each in leader, node:
+            assert verdicts(each, ("known", "wrong"), ("nobody", "pw")) == {"wrong"}
+        node.rules("sync *.seg hang")
+        new = add_logins(leader)
+        assert verdicts(node, *new, ("known", "wrong"), ("nobody", "pw")) == {"later"}
+        assert verdicts(node, ("known", "first")) == {"in"}
+
+        # A challenge can have an outdated salt, so catching up does not make the failure of its proof final.
+        scram = Login(node, "SCRAM-SHA-256")
+        challenge = scram.challenge("nobody")
+        node.rules()
+        c.settle()
+        try:
+            scram.prove(challenge, "pw")
+        except ConnectionError:
+            assert verdicts(node, *new) == {"in"} and by_redis(node, "AUTH", "new", "wrong") == "wrong"
+        else:
+            raise AssertionError("an unknown user has logged in")
+
+
+def test_r861_a_node_that_is_cut_off():
+    """First it believes that it leads, and then it knows no leader."""
+    c, port = Cluster(3, ["--no-leader-timeout", "500"]).with_kafka().with_sql(), free_ports(3)
+    for i, node in enumerate(c.nodes):
+        node.extra += [*certificates.settings(port + i), "--tls-auth-clients-user", "CN"]
+    with Relays(c) as relays, c:
+        node = c.leader()
+        node.call("ACL", "SETUSER", "known", ">first", *ALL)
+        relays.isolate(node)
+        waiting, others = node.conn(), [other for other in c.nodes if other is not node]
+        new = add_logins(c.leader(others))
+        assert verdicts(node, *new) == {"later"}
+        wait_for("the node to lose its leader", lambda: node.info()["raft_leader_id"] == "0")
+        assert verdicts(node, ("known", "first"), scram=False) == {"in"}
+        assert error_of(node, "AUTH", "known", "wrong") == error_of(node, "AUTH", "nobody", "pw")
+        assert b"nobody" in node.call("ACL", "LOG", 1)[0]
+
+        # What follows the login must not run in the root.
+        waiting.raw(waiting.encode("AUTH", *new[0]) + waiting.encode("ACL", "WHOAMI"))
+        assert str(waiting.read()).startswith(IN_DOUBT) and waiting.file.read() == b""
+
+        node.call("CONFIG", "SET", "requirepass", "word")
+        secure = certificates.SecureConn(port + node.number - 1, "alice")
+        assert error_of(secure, "PING").startswith(IN_DOUBT)
+        c.leader(others).call("ACL", "SETUSER", "alice", *ALL)
+        relays.heal()
+        wait_for("the login by the certificate", lambda: outcome(secure, "ACL", "WHOAMI") == b"alice")
+        connect_as(node, "word").call("CONFIG", "SET", "requirepass", "")
+
+
+def test_r861_a_shard_that_lags_behind_shard_0():
+    """First shard 0 cannot send to the other shard, and then it is down."""
+    with Sharded(1, 1, ["--no-leader-timeout", "500"], room=1).with_kafka() as c, Relay(c.base + 10001) as relay:
+        first, sql_port = c.nodes[0], free_ports(1)
+        node = c.add_idle("a", ["--peer-advertise", relay.address, "--sql-listen", f"127.0.0.1:{sql_port}"])
+        node.sql_port = sql_port
+        c.split(nodes=[node])
+        first.call("ACL", "SETUSER", "known", ">first", *ALL)
+        assert verdicts(node, ("known", "wrong"), ("nobody", "pw")) == {"wrong"}
+        before = first.counter("proxy_served_total")
+        assert all(reply.startswith("WRONGPASS") for reply in outcomes(node.conn(), *[("AUTH", "known", "no")] * 500))
+        assert first.counter("proxy_served_total") - before < 50
+
+        relay.refuses = True
+        relay.cut()
+        assert error_of(first, "ACL", "SETUSER", "new", ">pw", *ALL).startswith("UNKNOWN")
+        assert verdicts(node, ("new", "pw"), ("nobody", "pw")) == {"later"}
+        relay.refuses = False
+        assert wait_for("a verdict", lambda: {by_redis(node, "AUTH", "new", "pw")} - {"later"}) == {"in"}
+
+        first.stop()
+        wait_for("a temporary error", lambda: by_redis(node, "AUTH", "nobody", "pw") == "later")
+        assert verdicts(node, ("known", "wrong"), ("nobody", "pw")) == {"later"}
+        assert verdicts(node, ("known", "first")) == {"in"}
+        first.start()
+        wait_for("a final error", lambda: by_redis(node, "AUTH", "nobody", "pw") == "wrong")
+
+
+if __name__ == "__main__":
+    run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])
