@@ -9,7 +9,7 @@ import struct
 
 import kafka_wire
 import tenants
-from harness import Cluster, Conn, run_tests, wait_for
+from harness import PATIENCE, Cluster, Conn, run_tests, wait_for
 from hrana_wire import Stream, execute, refusal
 from operations import LEAN
 from replies import connect_as, outcomes
@@ -151,9 +151,21 @@ def test_large_requests_of_one_user_take_turns_on_all_ports():
             assert node.counter(CLOSED) == 0
 
 
+def narrow_conn(node):
+    """As on a real network, the kernel accepts little output that the client has not read."""
+    conn = Conn.__new__(Conn)
+    conn.sock = socket.socket()
+    conn.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1000)
+    conn.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
+    conn.sock.settimeout(PATIENCE)
+    conn.sock.connect(("127.0.0.1", node.port))
+    conn.file = conn.sock.makefile("rb")
+    return conn
+
+
 def slow_subscriber(node, name):
-    conn = tenants.login(node, name)
-    conn.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+    conn = narrow_conn(node)
+    conn.call("AUTH", name, tenants.password_of(name))
     conn.call("SUBSCRIBE", "c")
     return conn
 
@@ -182,6 +194,23 @@ def test_short_messages_of_one_entry_do_not_exceed_the_pool():
         with growth_below(node, 40):
             publisher.call("EVAL", "for i = 1, 2000 do redis.call('PUBLISH', 'c', ARGV[1]) end", 0, bytes(4000))
             wait_for("subscribers to be closed", lambda: node.counter(CLOSED) > len(slow) // 2)
+
+
+def test_many_subscribers_do_not_take_the_room_of_evicted_ones_before_it_is_free():
+    with small_pool("--maxmemory-clients", "4mb") as node:
+        publisher = tenant(node, "greedy")
+        slow = [slow_subscriber(node, "greedy") for _ in range(900)]
+        with growth_below(node, 24):
+            publisher.call("PUBLISH", "c", bytes(MIB))
+            wait_for("subscribers to be closed", lambda: node.counter(CLOSED) > len(slow) * 3 // 4)
+
+
+def test_idle_connections_keep_little_of_their_replies():
+    with small_pool() as node:
+        node.call("SET", "k", bytes(200000))
+        conns = [narrow_conn(node) for _ in range(500)]
+        with growth_below(node, 40):
+            assert all(len(conn.call("GET", "k")) == 200000 for conn in conns)
 
 
 if __name__ == "__main__":

@@ -39,6 +39,7 @@ struct uv_env {
 
     struct hf_executor *executors;
     struct hf_list streams, listeners;
+    size_t n_streams;
     struct uv_signal_watch *signals;
     struct hf_uv_name *names;
     unsigned n_lookups; /* name lookups in progress */

@@ -31,6 +31,7 @@
 #define RESOLVE_MS_MAX    60000        /* then the owner hears that there is no address; the look-up itself goes on */
 #define PROVEN_MS         2000         /* a connection that ends sooner says nothing good about the address */
 #define BUF_KEEP_BYTES    (256 * 1024) /* a burst larger than this gives its memory back */
+#define ALL_KEEP_BYTES    (16u << 20)  /* many streams share this instead */
 #define DISCARD_BYTES_MAX (1 << 20)
 
 enum stream_state {
@@ -166,6 +167,7 @@ static void begin_close(struct stream *st, int rc)
     st->rc = rc;
     st->is_reading = false;
     hf_list_remove(&st->e->streams, &st->in_env);
+    st->e->n_streams--;
     hf_timer_heap_remove(&st->e->timers, &st->deadline);
     leave_name(st);
     if (!is_handle_closing)
@@ -185,6 +187,7 @@ static struct stream *stream_new(struct uv_env *e, enum stream_state state)
     st->tcp.data = st;
     st->wants_input = true;
     hf_list_prepend(&e->streams, &st->in_env);
+    e->n_streams++;
     return st;
 }
 
@@ -294,9 +297,9 @@ static void send_out(struct stream *st)
     }
 }
 
-static void shrink(struct hf_buf *b)
+static void shrink(const struct stream *st, struct hf_buf *b)
 {
-    if (b->len == 0 && b->cap > BUF_KEEP_BYTES)
+    if (b->len == 0 && (b->cap > BUF_KEEP_BYTES || b->cap * st->e->n_streams > ALL_KEEP_BYTES))
         hf_buf_free(b);
 }
 
@@ -307,7 +310,7 @@ static void on_written(uv_write_t *req, int status)
     if (status != 0 && st->state != STREAM_CLOSING)
         st->unconfirmed += st->sending.len;
     st->sending.len = 0;
-    shrink(&st->sending);
+    shrink(st, &st->sending);
     if (st->state == STREAM_CLOSING)
         return;
     if (status != 0) {

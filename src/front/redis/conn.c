@@ -842,17 +842,18 @@ static void on_message(struct hf_stream *s, struct hf_message *m)
 
 #define SUBSCRIPTION_BYTES 128u /* without its name */
 
-/* The codec keeps all of a long reply until it has encoded the last part. Commands that are running have moved
- * elsewhere, or are about to be freed. */
+/* The codec keeps all of a long reply until it has encoded the last part, and the stream of a subscriber has about as
+ * much again of what is already sent. Commands that are running have moved elsewhere, or are about to be freed. */
 static size_t measure(struct hf_account *a)
 {
     const struct hf_net_conn *c = HF_CONTAINER_OF(a, struct hf_net_conn, account);
     size_t output = hf_net_conn_unread(c) - c->shared_bytes + (c->head != NULL ? c->head->reply_at : 0);
+    size_t sent = is_streaming(c) ? hf_stream_peek_queued(c->stream) : 0;
     size_t input = c->is_taking ? 0 : hf_net_conn_input_bytes(c);
     size_t kept = c->client.multi_bytes + c->fieldset_bytes + c->notify.subscription_bytes +
                   (size_t)c->notify.n_subscriptions * SUBSCRIPTION_BYTES;
 
-    return output + c->converted_bytes + (input > a->reserved ? input : a->reserved) + c->in_flight_bytes + kept;
+    return output + sent + c->converted_bytes + (input > a->reserved ? input : a->reserved) + c->in_flight_bytes + kept;
 }
 
 /* Messages are freed at once, because other subscribers would use the room before this one is closed. */
@@ -861,6 +862,8 @@ static void evict(struct hf_account *a)
     struct hf_net_conn *c = HF_CONTAINER_OF(a, struct hf_net_conn, account);
 
     c->is_over_limit = true;
+    c->net->evicted_bytes += hf_stream_peek_queued(c->stream);
+    c->net->env->timer_start(c->net->env, &c->net->next_turn, 0);
     hf_net_requests_shed(c);
     hf_net_block_free(c->out);
     c->out = NULL;
@@ -960,8 +963,8 @@ void hf_net_conn_attend(struct hf_net_conn *c)
     if (c->sync != NULL)
         hf_net_sync_attend(c);
     /* The kernel has taken it all, and there is more: now and then in the next turn, when others were heard. */
-    if (hf_net_has_answer(c) && hf_stream_queued(c->stream) < HF_NET_PART_BYTES) {
-        if (++net->n_parts % HF_NET_PARTS_A_TURN != 0) {
+    if (hf_net_has_answer(c) && hf_stream_queued(c->stream) < hf_net_part_bytes(c)) {
+        if (++net->n_parts % HF_NET_PARTS_A_TURN != 0 && net->evicted_bytes == 0) {
             hf_net_conn_mark(c);
         } else {
             add_dirty(c);

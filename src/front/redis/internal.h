@@ -86,6 +86,10 @@ struct hf_net_txn;
 
 /* A push message of at least this size is not copied for each subscriber (message.c). */
 #define HF_NET_SHARED_BYTES_MIN (16u << 10)
+/* Its parts are shorter than those of replies, because each subscriber needs a copy of one. */
+#define HF_NET_SHARED_PART_BYTES (60u << 10)
+/* The streams of evicted clients keep their output until the next loop turn. Above this total, parts wait for that. */
+#define HF_NET_EVICTED_BYTES_MAX (1u << 20)
 struct hf_net_share;
 
 /* A command whose reply has not been written yet. The same block continues with the words of the command and, unless
@@ -194,6 +198,7 @@ struct hf_net {
     uint32_t n_streams; /* connections whose stream has not closed yet */
     uint64_t commands_at_tick;
     struct hf_net_message *last_message; /* NULL after its last subscriber has it */
+    size_t evicted_bytes;                /* see HF_NET_EVICTED_BYTES_MAX */
     struct hf_net_request *free_requests;
     uint32_t n_free_requests;
     struct hf_command_stats *command_stats;   /* by command id, looked up at first use */
@@ -379,6 +384,11 @@ static inline bool hf_net_has_answer(const struct hf_net_conn *c)
 {
     return c->head != NULL && c->head->is_done && !c->head->is_finishing && c->head->verifiers == NULL &&
            (c->head->awaited_change == 0 || hf_notify_is_confirmed(c->notify.nt, c->head->awaited_change));
+}
+/* The size of the parts of that reply. */
+static inline size_t hf_net_part_bytes(const struct hf_net_conn *c)
+{
+    return c->head->share != NULL ? HF_NET_SHARED_PART_BYTES : HF_NET_PART_BYTES;
 }
 /* Moves the replies that can be sent to c->out, up to the limit of one part; with is_all, without that limit. */
 void hf_net_requests_encode(struct hf_net_conn *c, bool is_all);

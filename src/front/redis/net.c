@@ -358,6 +358,7 @@ static void on_next_turn(struct hf_timer *timer)
 {
     struct hf_net *net = timer->data;
 
+    net->evicted_bytes = 0;
     net->env->post(net->env, &net->task);
 }
 

@@ -142,7 +142,8 @@ void hf_net_requests_encode(struct hf_net_conn *c, bool is_all)
         size_t waiting = is_all ? 0 : hf_net_conn_unsent(c) + hf_stream_peek_queued(c->stream);
 
         /* hf_net_conn_attend continues, if necessary after on_drain. */
-        if (waiting >= HF_NET_PART_BYTES)
+        if (waiting >= hf_net_part_bytes(c) ||
+            (request->share != NULL && !is_all && c->net->evicted_bytes > HF_NET_EVICTED_BYTES_MAX))
             return;
         c->held_bytes -= held_bytes_of(request);
         if (request->reading != NULL && request->req.index == 0 &&
@@ -151,7 +152,7 @@ void hf_net_requests_encode(struct hf_net_conn *c, bool is_all)
             request->reading = NULL;
         }
         if (request->req.reply.buf.len + request->reply_left != 0 && !c->is_over_limit && c->session == NULL &&
-            !put_part(c, request, is_all ? SIZE_MAX : HF_NET_PART_BYTES - waiting)) {
+            !put_part(c, request, is_all ? SIZE_MAX : hf_net_part_bytes(c) - waiting)) {
             c->held_bytes += held_bytes_of(request);
             continue;
         }
