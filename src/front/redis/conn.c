@@ -592,8 +592,6 @@ static bool run_command(struct hf_net_conn *c, const struct hf_command *command,
 
 /* A tenant below its max-bytes may exceed it with one command of this size, however small the limit is. */
 #define EXCESS_COMMAND_BYTES (64u << 20)
-/* One short command is counted when it has its reply. */
-#define UNCOUNTED_BYTES_MAX 1024u
 
 static void refuse_input(struct hf_net_conn *c, enum hf_net_input_kind kind, const char *error)
 {
@@ -810,7 +808,7 @@ bool hf_net_conn_take(struct hf_net_conn *c, const struct hf_args *args)
             hf_notify_tracking_next(&c->notify);
     }
     count_input(c, bytes);
-    if (bytes > UNCOUNTED_BYTES_MAX)
+    if (bytes > HF_NET_UNCOUNTED_BYTES)
         hf_account_update(&c->account);
     if (is_ending(c))
         hf_net_conn_mark(c);
@@ -824,7 +822,7 @@ static void on_message(struct hf_stream *s, struct hf_message *m)
 
     HF_ASSERT(c->in == NULL);
     c->in = HF_CONTAINER_OF(m, struct hf_net_block, message);
-    is_short = c->in->len != 0 && c->in->received + m->bytes <= UNCOUNTED_BYTES_MAX;
+    is_short = c->in->len != 0 && c->in->received + m->bytes <= HF_NET_UNCOUNTED_BYTES;
     if (c->in->len != 0) /* a reservation is for the next record */
         c->account.reserved = 0;
     if (c->in->received_ms > c->active_ms)
@@ -834,7 +832,7 @@ static void on_message(struct hf_stream *s, struct hf_message *m)
     if (c->notify.tracker != NULL && !is_ending(c))
         hf_notify_tracking_wake(c->notify.nt, c->active_ms);
     take_commands(c);
-    if (!is_short || c->in_flight > 1)
+    if (!is_short || c->in_flight_bytes > HF_ACCOUNT_PRESSED_BYTES)
         hf_account_update(&c->account);
 }
 
@@ -941,7 +939,7 @@ void hf_net_conn_attend(struct hf_net_conn *c)
         write_output(c);
         unread = hf_net_conn_unread(c);
         c->is_over_limit = unread > hf_net_conn_output_max(c);
-        if (!c->is_over_limit && unread > UNCOUNTED_BYTES_MAX) { /* a shared message may have been copied */
+        if (!c->is_over_limit && unread > HF_NET_UNCOUNTED_BYTES) { /* a shared message may have been copied */
             hf_account_update(&c->account);
             if (c->account.is_evicted)
                 return;

@@ -33,6 +33,8 @@
 
 /* Limit on the copies of arguments that one connection has in flight. A single command may be larger. */
 #define HF_NET_IN_FLIGHT_BYTES (16u << 20)
+/* So little input or output is counted in maxmemory-clients only once a second. */
+#define HF_NET_UNCOUNTED_BYTES 4096u
 /* Commands that a connection may have in flight before the size of its replies is known. After a smaller reply, the
  * expected size falls by 1/HF_NET_ANSWER_DECAY of the difference. */
 #define HF_NET_FIRST_COMMANDS 16u

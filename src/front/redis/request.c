@@ -173,9 +173,12 @@ void hf_net_requests_encode(struct hf_net_conn *c, bool is_all)
  * the end of the turn. */
 static void check_limit(struct hf_net_conn *c)
 {
-    if (!c->is_over_limit && hf_net_conn_unread(c) > hf_net_conn_output_max(c))
+    size_t unread = hf_net_conn_unread(c);
+
+    if (!c->is_over_limit && unread > hf_net_conn_output_max(c))
         c->is_over_limit = true;
-    hf_account_update(&c->account);
+    if (unread > HF_NET_UNCOUNTED_BYTES)
+        hf_account_update(&c->account);
 }
 
 static void note_duration(const struct hf_net_request *request)
