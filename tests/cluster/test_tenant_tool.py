@@ -544,16 +544,18 @@ def test_offsets_are_copied_in_batches():
         node = c.leader()
         create(node, "acme")
         conn = login(node, "acme")
-        conn.call("HF.TOPIC", "CREATE", "t", "PARTITIONS", 50)
-        commits = [("HF.GROUP", "COMMIT", f"g{g}", "t", p, 0, "METADATA", f"{g}.{p}")
-                   for g in range(50) for p in range(50)]
+        for topic in "tua":
+            conn.call("HF.TOPIC", "CREATE", topic, "PARTITIONS", 25)
+        commits = [("HF.GROUP", "COMMIT", f"g{g}", topic, p, 0, "METADATA", f"{g}.{topic}.{p}")
+                   for g in range(50) for topic in "ua" for p in range(25)]
         conn.raw(b"".join(conn.encode(*commit) for commit in commits))
         assert not any(isinstance(conn.read(), ReplyError) for _ in commits)
         before = int(node.info()["raft_applied_index"])
         assert run(node, "create", "copy", "--from", "acme")["group_offsets"] == len(commits)
         assert int(node.info()["raft_applied_index"]) - before < len(commits) // 2
         rows = inside(node, "copy").call("HF.GROUP", "OFFSETS", "g49")
-        assert {fields_of(row)["metadata"] for row in rows} == {f"49.{p}" for p in range(50)}
+        assert [(row["topic"], row["metadata"]) for row in map(fields_of, rows)] == [
+            (topic, f"49.{topic}.{p}") for topic in "au" for p in range(25)]
 
 
 def test_no_offset_is_used_twice():

@@ -5,6 +5,7 @@
 #include "import/topic.h"
 
 #include "base/crashpoint.h"
+#include "base/mem.h"
 #include "batch/gaps.h"
 #include "group/group.h"
 #include "topic/fence.h"
@@ -28,8 +29,9 @@ struct copy {
     /* The current topic. */
     struct hf_slice from, to;
     const redisReply *description;
-    bool has_offsets;   /* those of its groups are imported */
-    struct hf_buf ends; /* of import_save_ends */
+    struct hf_slice offsets; /* of collect_offsets */
+    bool has_offsets;        /* those of its groups are imported */
+    struct hf_buf ends;      /* of import_save_ends */
     /* The current partition. */
     const struct import_shard *shard;
     uint64_t id; /* of the topic */
@@ -242,17 +244,17 @@ static void send_commits(struct commits *p)
     p->n = p->names.len = 0;
 }
 
-static void copy_offset(struct copy *c, struct commits *p, struct hf_slice group, const redisReply *row)
+static void copy_offset(struct copy *c, struct commits *p, struct hf_reader *in)
 {
-    uint64_t partition = hf_tool_uint(row, "partition"), offset = hf_tool_uint(row, "offset");
+    struct hf_slice group = hf_read_slice(in), metadata = hf_read_slice(in);
+    uint64_t partition = hf_read_u64(in), offset = hf_read_u64(in);
     size_t start = p->names.len;
 
     hf_buf_put(&p->names, group.ptr, group.len);
     hf_buf_printf(&p->names, " %.*s %" PRIu64 " %" PRIu64, (int)c->to.len, (const char *)c->to.ptr, partition, offset);
     if (import_decide(c->im, IMPORT_OFFSETS, hf_slice(p->names.data + start, p->names.len - start), false)) {
-        hf_tool_add(&c->im->request,
-                    WORDS(W("HF.GROUP"), W("COMMIT"), group, c->to, NUMBER(partition), NUMBER(offset), W("IFEQ"),
-                          W("-1"), W("METADATA"), hf_tool_bytes(hf_tool_field(row, "metadata"))));
+        hf_tool_add(&c->im->request, WORDS(W("HF.GROUP"), W("COMMIT"), group, c->to, NUMBER(partition), NUMBER(offset),
+                                           W("IFEQ"), W("-1"), W("METADATA"), metadata));
         p->ends[++p->n] = p->names.len;
     }
     p->names.len = p->ends[p->n];
@@ -264,19 +266,34 @@ static bool copy_offsets(struct copy *c)
 {
     struct commits pending = {.im = c->im};
 
-    for (struct hf_reader in = hf_reader(hf_buf_slice(&c->groups));
-         hf_reader_left(&in) != 0 && c->im->exit == HF_TOOL_OK;) {
-        struct hf_slice group = hf_read_slice(&in);
-        redisReply *offsets = import_read(import_shard_of(c->source, hf_group_slot(group))->store,
-                                          WORDS(W("HF.GROUP"), W("OFFSETS"), group, c->from));
-
-        for (size_t i = 0; i < offsets->elements; i++)
-            copy_offset(c, &pending, group, offsets->element[i]);
-        freeReplyObject(offsets);
-    }
+    for (struct hf_reader in = hf_reader(c->offsets); hf_reader_left(&in) != 0 && c->im->exit == HF_TOOL_OK;)
+        copy_offset(c, &pending, &in);
     send_commits(&pending);
     hf_buf_free(&pending.names);
     return c->im->exit == HF_TOOL_OK;
+}
+
+/* Appends the offsets of a group to a buffer for each of the topics. Asking for one topic costs as much as for all. */
+static void collect_offsets(const struct copy *c, struct hf_slice group, const redisReply *topics, struct hf_buf *out)
+{
+    redisReply *rows =
+        import_read(import_shard_of(c->source, hf_group_slot(group))->store, WORDS(W("HF.GROUP"), W("OFFSETS"), group));
+
+    for (size_t i = 0, k = 0, n = topics->elements; i < rows->elements; i++) {
+        const redisReply *row = rows->element[i];
+        struct hf_slice topic = hf_tool_bytes(hf_tool_field(row, "topic"));
+        size_t n_left = n;
+
+        for (; n_left != 0 && !hf_slice_eq(hf_tool_bytes(topics->element[k]), topic); n_left--)
+            k = (k + 1) % n;
+        if (n_left == 0 || !import_matches(&c->im->plan->topic_patterns, topic))
+            continue;
+        hf_buf_put_slice(&out[k], group);
+        hf_buf_put_slice(&out[k], hf_tool_bytes(hf_tool_field(row, "metadata")));
+        hf_buf_put_u64(&out[k], hf_tool_uint(row, "partition"));
+        hf_buf_put_u64(&out[k], hf_tool_uint(row, "offset"));
+    }
+    freeReplyObject(rows);
 }
 
 /* ---- definitions ----------------------------------------------------------------------------------------- */
@@ -567,6 +584,7 @@ bool import_topics(struct import *im, const struct import_source *s)
     struct import_position *at = &im->position;
     struct hf_reader patterns = hf_reader(hf_buf_slice(&im->plan->topic_patterns));
     redisReply *names;
+    struct hf_buf *offsets;
     struct copy c = {.im = im, .source = s};
     bool was_interrupted = im->is_resumed, has_match = at->cursor != 0 || im->plan->may_lack_topics;
 
@@ -574,8 +592,12 @@ bool import_topics(struct import *im, const struct import_source *s)
         return true;
     names = import_read(s->store, WORDS(W("HF.TOPIC"), W("LIST")));
     import_list_groups(s, &c.groups);
+    offsets = hf_calloc(names->elements + 1, sizeof *offsets);
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&c.groups)); hf_reader_left(&in) != 0;)
+        collect_offsets(&c, hf_read_slice(&in), names, offsets);
     for (; at->cursor < names->elements && im->exit == HF_TOOL_OK; at->cursor++) {
         c.from = hf_tool_bytes(names->element[at->cursor]);
+        c.offsets = hf_buf_slice(&offsets[at->cursor]);
         if (!import_matches(&im->plan->topic_patterns, c.from) || !import_save_position(im, true))
             continue;
         copy_topic(&c, was_interrupted);
@@ -588,6 +610,9 @@ bool import_topics(struct import *im, const struct import_source *s)
     hf_buf_free(&c.piece);
     hf_buf_free(&c.gaps);
     hf_buf_free(&c.ends);
+    for (size_t i = 0; i < names->elements; i++)
+        hf_buf_free(&offsets[i]);
+    hf_free(offsets);
     freeReplyObject(names);
     hf_buf_free(&c.groups);
     return im->exit == HF_TOOL_OK && import_save_position(im, true);
