@@ -145,7 +145,7 @@ bool hf_store_scores_cut(struct hf_store *s, struct hf_slice key, uint64_t versi
     struct item_sum sum = {0}, left;
     struct row *root = n >= CUT_MIN ? find_root(s, key, &sum) : NULL;
     uint64_t to_sweep = sum.count * WORK_SWEPT + sum.bytes / WORK_BYTES + n * WORK_VISIT;
-    uint64_t to_search = n * (WORK_CHANGE_ITEM + sum.longest / WORK_BYTES);
+    uint64_t to_search = n * (2 * WORK_CHANGE_ITEM + sum.longest / WORK_BYTES);
     struct path p;
 
     if (!root)
