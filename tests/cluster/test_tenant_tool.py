@@ -485,7 +485,8 @@ def test_a_copy_keeps_the_keyspace_events():
         run(node, "import", "imported", path, "--password", password_of("imported"))
         run(node, "import", "plain", path)
         assert login(node, "imported").call("DBSIZE") == 0
-        assert [events_of(node, name) for name in ("copy", "imported", "plain-copy", "plain")] == [b"xE"] * 2 + [b""] * 2
+        assert events_of(node, "copy") == events_of(node, "imported") == b"xE"
+        assert events_of(node, "plain-copy") == events_of(node, "plain") == b""
 
 
 def test_a_selection_of_nothing_changes_nothing():
