@@ -757,7 +757,7 @@ def test_an_older_member():
         assert c.nodes[0].call("ACL", "USERS") == [b"default"] and c.nodes[0].call("DBSIZE") == 0
 
 
-def test_a_full_disk_refuses_an_export():
+def test_a_full_disk_does_not_prevent_an_export():
     only_in_full()
     c = Cluster(1, extra=["--min-free-disk", "0"])
     problem = small_disks.small_disk(c.nodes[0].dir, 256)
@@ -772,7 +772,8 @@ def test_a_full_disk_refuses_an_export():
         run(node, *export)
         wait_for("the copy to be deleted", lambda: not glob.glob(f"{node.dir}/copy-*"))
         filler = small_disks.fill(node.dir, leave=6000000)
-        fails("NOSPACE", node, *export)
+        assert error_of(node, "HF.BACKUP", "START", "TENANT", "acme").startswith("NOSPACE")
+        run(node, *export)
         wait_for("the copy to be deleted", lambda: not glob.glob(f"{node.dir}/copy-*"))
         os.unlink(filler)
         run(node, *export)
@@ -809,4 +810,4 @@ if __name__ == "__main__":
                test_offsets_are_copied_in_batches, test_dropped_tenants_of_a_crowded_slot_share_a_bounded_gap,
                test_lost_replies, test_failover_during_a_copy, test_restores_across_a_split_a_restore_and_a_drop,
                test_a_dead_shard, test_an_import_needs_the_switch_in_its_own_shard, test_an_older_member,
-               test_a_full_disk_refuses_an_export, test_a_large_tenant])
+               test_a_full_disk_does_not_prevent_an_export, test_a_large_tenant])

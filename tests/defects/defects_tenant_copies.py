@@ -25,8 +25,8 @@ defect("parent-exports-tenant", "R646", "the parent of a split exports its outda
        case="test_tenants the_parent_of_a_split_exports_no_outdated_realm")
 
 defect("export-lacks-read-index", "R646", "a node exports a tenant without asking the leader for a read index",
-       ("src/shard/operate/backup.c", "    b->request.part = &b->tenant;\n",
-        "    b->request.part = &b->tenant;\n"
+       ("src/shard/operate/backup.c", "    b->request.part = is_whole ? NULL : &b->tenant;\n",
+        "    b->request.part = is_whole ? NULL : &b->tenant;\n"
         "    if ($export-lacks-read-index) {\n"
         "        b->request.at_least = hf_state_applied_index(b->o->state);\n"
         "        go_on(b->o, b);\n        return;\n    }\n"),

@@ -219,8 +219,8 @@ static void operate_backup_start(struct hf_operation *op, const struct hf_operat
                                          ? hf_backup_records_parse(args->at[i + 1])
                                          : HF_BACKUP_UNSPECIFIED;
 
-    if (args->n == 4 && hf_arg_is(args, 2, "tenant"))
-        ops->backup_start_tenant(ops->data, op, args->at[3]);
+    if ((args->n == 4 || (args->n == 5 && hf_arg_is(args, 4, "whole"))) && hf_arg_is(args, 2, "tenant"))
+        ops->backup_start_tenant(ops->data, op, args->at[3], args->n == 5);
     else if (args->n != i && records == HF_BACKUP_UNSPECIFIED)
         refuse(op, "ERR syntax error: HF.BACKUP START [STALE] [RECORDS NONE|LOCAL|ALL]");
     else
@@ -411,10 +411,11 @@ static const struct hf_command backup_subcommands[] = {
                  "required, and the map also has records, record-bytes and remote-segments. The selected blocks follow "
                  "the database: "
                  "none, those on the node's disk, or also those in the tier. With TENANT, which excludes the other "
-                 "options, the copy has only that tenant's data, with all records; the node must belong to its shard.",
+                 "options, the copy has only that tenant's data, with all records; the node must belong to its shard. "
+                 "WHOLE after the name selects the state of that shard instead, which needs no disk space.",
              .since = "0.1.0",
              .complexity = "O(N) with N the size of the state",
-             .args = "[STALE] [RECORDS (NONE | LOCAL | ALL)] [TENANT name]"},
+             .args = "[STALE] [RECORDS (NONE | LOCAL | ALL)] [TENANT name [WHOLE]]"},
     },
     {
         .name = "hf.backup|read",

@@ -62,8 +62,9 @@ struct hf_operator_ops {
     void (*backup_start)(void *data, struct hf_operation *op, bool is_stale, enum hf_backup_records records);
     /* For SYNC: starts a backup whose bytes are an RDB file, and returns an array of its id and its size. */
     void (*backup_start_rdb)(void *data, struct hf_operation *op, bool only_functions);
-    /* Like START with all records, for a state whose root has only the data of this tenant. */
-    void (*backup_start_tenant)(void *data, struct hf_operation *op, struct hf_slice name);
+    /* Like START with all records, for a state whose root has only the data of this tenant. With is_whole, it is
+     * the state of this node's shard, from which the client extracts the tenant. */
+    void (*backup_start_tenant)(void *data, struct hf_operation *op, struct hf_slice name, bool is_whole);
     void (*backup_read)(void *data, struct hf_operation *op, uint64_t id, uint64_t offset, uint64_t n);
     void (*backup_end)(void *data, struct hf_operation *op, uint64_t id);
     /* HF.BACKUP POINT. Its START returns the same map, and the others OK. `without` has bits of shards. */

@@ -241,7 +241,7 @@ static const char *refusal_of(const struct backup *b, const struct hf_snapshot_r
 {
     if (!has_client(b))
         return gone_text;
-    if (b->request.part != NULL)
+    if (b->tenant.fill != NULL)
         return NULL;
     if (b->point != 0)
         return hf_snapshot_reader_info(reader)->index == b->request.at_least ? NULL : void_text;
@@ -542,7 +542,7 @@ void hf_operate_backup_start_rdb(void *data, struct hf_operation *op, bool only_
     ask_leader(b);
 }
 
-void hf_operate_backup_start_tenant(void *data, struct hf_operation *op, struct hf_slice name)
+void hf_operate_backup_start_tenant(void *data, struct hf_operation *op, struct hf_slice name, bool is_whole)
 {
     struct backup *b;
 
@@ -556,7 +556,7 @@ void hf_operate_backup_start_tenant(void *data, struct hf_operation *op, struct 
     b->is_partial = true;
     b->tenant.fill = hf_export_tenant;
     memcpy(b->tenant.name, name.ptr, name.len);
-    b->request.part = &b->tenant;
+    b->request.part = is_whole ? NULL : &b->tenant;
     ask_leader(b);
 }
 

@@ -156,7 +156,7 @@ bool hf_operate_defaults_translate(struct hf_slice *name, struct hf_slice *value
 void hf_operate_backup_start(void *data, struct hf_operation *op, bool is_stale, enum hf_backup_records records);
 void hf_operate_backup_start_at(struct hf_operator *o, struct hf_operation *op, uint64_t point,
                                 enum hf_backup_records records);
-void hf_operate_backup_start_tenant(void *data, struct hf_operation *op, struct hf_slice name);
+void hf_operate_backup_start_tenant(void *data, struct hf_operation *op, struct hf_slice name, bool is_whole);
 void hf_operate_backup_start_rdb(void *data, struct hf_operation *op, bool only_functions);
 void hf_operate_backup_read(void *data, struct hf_operation *op, uint64_t id, uint64_t offset, uint64_t n);
 void hf_operate_backup_end(void *data, struct hf_operation *op, uint64_t id);

@@ -144,7 +144,8 @@ static redisReply *await_tenant(struct hf_backup_source *b, uint64_t timeout_ms)
     void *reply = NULL;
     int is_written = 0;
 
-    if (redisAppendCommand(link, "HF.BACKUP START TENANT %s", b->tenant) != REDIS_OK)
+    if (redisAppendCommand(link, b->is_whole ? "HF.BACKUP START TENANT %s WHOLE" : "HF.BACKUP START TENANT %s",
+                           b->tenant) != REDIS_OK)
         return NULL;
     while (!is_written)
         if (redisBufferWrite(link, &is_written) != REDIS_OK)
@@ -174,6 +175,7 @@ static redisReply *ask_for_tenant(struct hf_backup_source *b, uint64_t timeout_m
     }
     reply = await_tenant(b, timeout_ms);
     b->is_transient = hf_tool_classify(&b->node_tool, reply) != HF_TOOL_ANSWERED;
+    b->lacks_space = hf_tool_is_error(reply, "NOSPACE");
     return expect(b, reply, REDIS_REPLY_ARRAY, why, why_size);
 }
 
@@ -369,6 +371,11 @@ bool hf_backup_fetch(struct hf_backup_source *b, uint64_t n, const struct hf_bac
         hf_tool_progress_step(progress, b->done);
     }
     return true;
+}
+
+void hf_backup_seek(struct hf_backup_source *b, uint64_t offset)
+{
+    b->asked = b->done = offset;
 }
 
 /* The next fetch reports a failure. */

@@ -6,7 +6,7 @@
 
 #define HF_BACKUP_IN_FLIGHT_MAX 4u
 
-/* The caller sets the first seven members and zeroes the others. */
+/* The caller sets the first eight members and zeroes the others. */
 struct hf_backup_source {
     struct hf_tool *tool;
     const char *node; /* HOST:PORT */
@@ -14,10 +14,12 @@ struct hf_backup_source {
     enum hf_backup_records records;
     uint64_t point;     /* the restore point for which the node is prepared; 0 = none */
     const char *tenant; /* copy only its data; NULL = all */
+    bool is_whole;      /* copy the tenant's whole shard; hf_backup_save extracts the tenant */
     bool is_quiet;      /* do not report the wait for that copy */
     /* Set by hf_backup_start: the node has verified the copy, and it contains live data only. */
     bool is_clean;
     bool is_transient; /* after it has failed for a tenant: another attempt may succeed */
+    bool lacks_space;  /* likewise: the node has no room for its copy */
     /* private */
     struct hf_tool node_tool; /* a client of that node only */
     uint64_t id, bytes, asked, done;
@@ -31,6 +33,8 @@ bool hf_backup_start(struct hf_backup_source *b, struct hf_backup_info *info, ch
 /* Reads the next n bytes: the database, or after that the blocks. On failure, returns false and fills `why`. */
 bool hf_backup_fetch(struct hf_backup_source *b, uint64_t n, const struct hf_backup_sink *sink,
                      struct hf_tool_progress *progress, char *why, size_t why_size);
+/* Makes the next fetch begin at this offset. */
+void hf_backup_seek(struct hf_backup_source *b, uint64_t offset);
 /* Call it often between two fetches, so that the node does not close the copy as idle. */
 void hf_backup_keep_open(struct hf_backup_source *b);
 /* Releases the copy and the connection. Call it after an error too. */

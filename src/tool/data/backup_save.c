@@ -2,6 +2,7 @@
 #include "data/backup_save.h"
 
 #include "base/mem.h"
+#include "data/backup_extract.h"
 #include "inspect/scrub.h"
 
 #include <errno.h>
@@ -21,6 +22,7 @@ struct saving {
     struct hf_backup_writer *writer;
     FILE *raw;
     char *raw_path, *clean_path;
+    struct hf_buf ranges; /* of struct hf_backup_range: the blocks of an extracted tenant */
     bool has_write_failed;
     struct hf_tool_progress progress; /* of the rewrite */
     char *why;
@@ -87,8 +89,8 @@ static enum hf_backup_outcome fetch_raw(struct saving *s)
         hf_tool_format_bytes(needed, sizeof needed, 2 * s->info->bytes);
         snprintf(s->why, s->why_size,
                  "%s cannot remove deleted data from its copy, and removing it here needs %s of free disk space: "
-                 "choose another directory with --tmp, or keep the deleted data with --raw",
-                 s->source->node, needed);
+                 "choose another directory with --tmp%s",
+                 s->source->node, needed, s->source->is_whole ? "" : ", or keep the deleted data with --raw");
         close(fd);
         return HF_BACKUP_SOURCE_FAILED;
     }
@@ -139,6 +141,32 @@ static enum hf_backup_outcome rewrite(struct saving *s)
     return HF_BACKUP_SAVED;
 }
 
+static enum hf_backup_outcome extract(struct saving *s)
+{
+    int rc = hf_backup_extract(s->source, s->raw_path, s->clean_path, s->info, &s->ranges, s->why, s->why_size);
+
+    hf_tool_remove_database(s->raw_path);
+    return rc == 0                                  ? HF_BACKUP_SAVED
+           : rc == HF_E_CORRUPT || rc == HF_E_AGAIN ? HF_BACKUP_SOURCE_FAILED
+                                                    : HF_BACKUP_FAILED;
+}
+
+static enum hf_backup_outcome fetch_ranges(struct saving *s)
+{
+    const struct hf_backup_range *ranges = (const void *)s->ranges.data;
+    struct hf_tool_progress progress;
+    bool is_read = true;
+
+    hf_tool_progress_begin(&progress, "fetching", 0, true, true);
+    for (size_t i = 0; is_read && i < s->ranges.len / sizeof *ranges; i++) {
+        hf_backup_seek(s->source, ranges[i].offset);
+        is_read = hf_backup_fetch(s->source, ranges[i].bytes, &(struct hf_backup_sink){s, write_chunk}, &progress,
+                                  s->why, s->why_size);
+    }
+    hf_tool_progress_end(&progress);
+    return is_read ? HF_BACKUP_SAVED : s->has_write_failed ? HF_BACKUP_FAILED : HF_BACKUP_SOURCE_FAILED;
+}
+
 static enum hf_backup_outcome compress_clean(struct saving *s)
 {
     int fd = open(s->clean_path, O_RDONLY | O_CLOEXEC);
@@ -162,7 +190,9 @@ static enum hf_backup_outcome compress_clean(struct saving *s)
     }
     hf_free(piece);
     close(fd);
-    return outcome == HF_BACKUP_SAVED && s->info->record_bytes != 0 ? fetch(s, 0, s->info->record_bytes) : outcome;
+    if (outcome != HF_BACKUP_SAVED || s->info->record_bytes == 0)
+        return outcome;
+    return s->source->is_whole ? fetch_ranges(s) : fetch(s, 0, s->info->record_bytes);
 }
 
 static char *temporary_path(const struct hf_backup_target *target, const char *suffix)
@@ -197,7 +227,7 @@ enum hf_backup_outcome hf_backup_save(struct hf_backup_source *source, const str
     struct saving s = {.source = source, .target = target, .info = info, .why = why, .why_size = why_size};
     enum hf_backup_outcome outcome;
 
-    if (target->is_database) {
+    if (target->is_database && !source->is_whole) {
         s.raw_path = hf_strdup(target->path);
         outcome = fetch_raw(&s);
         if (outcome != HF_BACKUP_SAVED)
@@ -205,19 +235,21 @@ enum hf_backup_outcome hf_backup_save(struct hf_backup_source *source, const str
         hf_free(s.raw_path);
         return outcome;
     }
-    if (source->is_clean || target->is_raw_allowed)
+    if ((source->is_clean || target->is_raw_allowed) && !source->is_whole)
         return write_file(&s, fetch_all, file_bytes);
     s.raw_path = temporary_path(target, "raw");
-    s.clean_path = temporary_path(target, "live");
+    s.clean_path = target->is_database ? hf_strdup(target->path) : temporary_path(target, "live");
     outcome = fetch_raw(&s);
     if (info->record_bytes == 0)
         hf_backup_end(source);
     if (outcome == HF_BACKUP_SAVED)
-        outcome = rewrite(&s);
-    if (outcome == HF_BACKUP_SAVED)
+        outcome = source->is_whole ? extract(&s) : rewrite(&s);
+    if (outcome == HF_BACKUP_SAVED && !target->is_database)
         outcome = write_file(&s, compress_clean, file_bytes);
     hf_tool_remove_database(s.raw_path);
-    hf_tool_remove_database(s.clean_path);
+    if (outcome != HF_BACKUP_SAVED || !target->is_database)
+        hf_tool_remove_database(s.clean_path);
+    hf_buf_free(&s.ranges);
     hf_free(s.raw_path);
     hf_free(s.clean_path);
     return outcome;

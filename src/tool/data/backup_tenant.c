@@ -14,18 +14,21 @@ struct fetch {
     struct hf_backup_info *info;
     uint64_t file_bytes;
     bool is_transient; /* a failure of this round may pass */
+    bool lacks_space;  /* a member has had no room for its copy */
+    bool is_whole;     /* as in hf_backup_source */
     char why[HF_WHY_BYTES / 2];
 };
 
 static enum hf_backup_outcome fetch_from(struct fetch *f, const char *node)
 {
     struct hf_backup_source source = {
-        .tool = f->tool, .node = node, .tenant = f->name, .is_quiet = f->target->is_quiet};
+        .tool = f->tool, .node = node, .tenant = f->name, .is_whole = f->is_whole, .is_quiet = f->target->is_quiet};
     enum hf_backup_outcome outcome;
 
     *f->info = (struct hf_backup_info){0};
     if (!hf_backup_start(&source, f->info, f->why, sizeof f->why)) {
         f->is_transient |= source.is_transient;
+        f->lacks_space |= source.lacks_space;
         return HF_BACKUP_SOURCE_FAILED;
     }
     /* The file may be given to the tenant. */
@@ -78,6 +81,12 @@ static enum hf_backup_outcome try_round(struct fetch *f)
     else
         snprintf(f->why, sizeof f->why, "cannot list the shards: %.900s",
                  hf_tool_is_error(r.replies[0], NULL) ? r.replies[0]->str : f->tool->client.why);
+    if (outcome == HF_BACKUP_SOURCE_FAILED && f->lacks_space && !f->is_whole && !hf_tool_is_stopped()) {
+        if (!f->target->is_quiet)
+            hf_tool_error("no member has disk space for a copy of the tenant, so its whole shard is fetched");
+        f->is_whole = true;
+        outcome = try_members(f, l);
+    }
     hf_free(l);
     hf_tool_request_free(&r);
     return outcome;

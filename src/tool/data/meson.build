@@ -1,5 +1,6 @@
 sources = files(
   'backup.c',
+  'backup_extract.c',
   'backup_fetch.c',
   'backup_file.c',
   'backup_save.c',

@@ -95,10 +95,10 @@ static void answer_start(void *data, struct hf_operation *op, bool is_stale, enu
     hf_operation_done(op);
 }
 
-static void answer_start_tenant(void *data, struct hf_operation *op, struct hf_slice name)
+static void answer_start_tenant(void *data, struct hf_operation *op, struct hf_slice name, bool is_whole)
 {
     (void)data;
-    hf_reply_bulk(&op->reply, name);
+    hf_reply_bulk(&op->reply, is_whole ? hf_slice_str("whole") : name);
     hf_operation_done(op);
 }
 
