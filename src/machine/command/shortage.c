@@ -78,23 +78,60 @@ bool hf_planned_needs_data(const struct hf_command *row, struct hf_reader payloa
            !(row->op == HF_OP_SET && is_planned_renewal(payload));
 }
 
+/* Also takes the slash that may follow. */
+static uint64_t take_number(struct hf_slice *text)
+{
+    uint64_t n = 0;
+
+    while (text->len != 0 && text->ptr[0] != ' ') {
+        uint8_t c = text->ptr[0];
+
+        *text = hf_slice(text->ptr + 1, text->len - 1);
+        if (c == '/')
+            break;
+        n = 10 * n + (unsigned)(c - '0');
+    }
+    return n;
+}
+
 struct hf_shortage hf_shortage_parse(struct hf_slice value)
 {
     struct hf_shortage shortage = {.topics = value};
 
-    while (shortage.topics.len != 0 && shortage.topics.ptr[0] != ' ') {
-        shortage.flags = 10 * shortage.flags + (unsigned)(shortage.topics.ptr[0] - '0');
-        shortage.topics = hf_slice(shortage.topics.ptr + 1, shortage.topics.len - 1);
+    shortage.flags = (unsigned)take_number(&shortage.topics);
+    shortage.max_bytes = take_number(&shortage.topics);
+    shortage.topics_max_bytes = take_number(&shortage.topics);
+    return shortage;
+}
+
+uint64_t hf_shortage_held_bytes(struct hf_store *s, uint64_t realm)
+{
+    struct hf_realm_size size = hf_store_realm_size(s, realm);
+
+    return size.bytes + size.garbage_bytes;
+}
+
+struct hf_shortage hf_shortage_of_tenant(struct hf_shortage shortage, uint64_t held_bytes)
+{
+    if (shortage.flags & HF_SHORTAGE_DIVIDED) {
+        shortage.flags &= ~(unsigned)(HF_SHORTAGE_LOW | HF_SHORTAGE_TOPICS);
+        shortage.flags |= held_bytes >= shortage.max_bytes ? HF_SHORTAGE_LOW : 0;
+        shortage.flags |= held_bytes >= shortage.topics_max_bytes ? HF_SHORTAGE_TOPICS : 0;
     }
     return shortage;
 }
 
 struct hf_shortage hf_shortage_get(struct hf_store *s)
 {
+    struct hf_shortage shortage;
     struct hf_slice value;
 
-    return hf_store_setting_get(s, hf_slice_str(HF_SETTING_SHORTAGE), &value) ? hf_shortage_parse(value)
-                                                                              : (struct hf_shortage){0};
+    if (!hf_store_setting_get(s, hf_slice_str(HF_SETTING_SHORTAGE), &value))
+        return (struct hf_shortage){0};
+    shortage = hf_shortage_parse(value);
+    if (!(shortage.flags & HF_SHORTAGE_DIVIDED) || hf_store_entered(s) == 0)
+        return shortage;
+    return hf_shortage_of_tenant(shortage, hf_shortage_held_bytes(s, hf_store_entered(s)));
 }
 
 bool hf_shortage_stops_topic(struct hf_shortage shortage, struct hf_slice name)

@@ -18,7 +18,8 @@ enum hf_need {
 /* Of a command that contains no others. */
 enum hf_need hf_row_need(const struct hf_command *row, const struct hf_args *args);
 
-/* The value of the setting: the flags in decimal, and then a space and the name of each topic that is at its limit. */
+/* The value of the setting: the flags in decimal, with HF_SHORTAGE_DIVIDED "/max_bytes/topics_max_bytes", and then a
+ * space and the name of each topic that is at its limit. */
 #define HF_SETTING_SHORTAGE "space.shortage"
 
 enum hf_shortage_flags {
@@ -26,14 +27,21 @@ enum hf_shortage_flags {
     HF_SHORTAGE_CRITICAL = 1 << 1, /* a member has released its ballast */
     HF_SHORTAGE_TOPICS = 1 << 2,   /* no topic may grow */
     HF_SHORTAGE_NAMED = 1 << 3,    /* the named topics may not grow */
+    HF_SHORTAGE_DIVIDED = 1 << 4,  /* from HF_LEVEL_SHARES: LOW and TOPICS concern only the root */
 };
 
 struct hf_shortage {
     unsigned flags;
-    struct hf_slice topics; /* borrowed from the value */
+    uint64_t max_bytes, topics_max_bytes; /* the sizes from which LOW and TOPICS apply to a tenant */
+    struct hf_slice topics;               /* borrowed from the value */
 };
 
 struct hf_shortage hf_shortage_parse(struct hf_slice value);
+/* What a tenant holds of the disk: its size, and its flushed keys until they are deleted. */
+uint64_t hf_shortage_held_bytes(struct hf_store *s, uint64_t realm);
+/* Returns the shortage as it applies to a tenant that holds so much. */
+struct hf_shortage hf_shortage_of_tenant(struct hf_shortage shortage, uint64_t held_bytes);
+/* Returns that of the entered realm. */
 struct hf_shortage hf_shortage_get(struct hf_store *s);
 bool hf_shortage_stops_topic(struct hf_shortage shortage, struct hf_slice name);
 

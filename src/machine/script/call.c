@@ -533,7 +533,9 @@ bool script_apply(struct hf_apply_ctx *cx, const struct script_request *request,
         cx->is_refused = true;
         return false;
     }
-    w.shortage = request->allows_oom ? 0 : hf_shortage_get(cx->store).flags;
+    w.shortage = hf_shortage_get(cx->store).flags;
+    if (request->allows_oom && !(w.shortage & HF_SHORTAGE_DIVIDED && hf_store_entered(cx->store) != 0))
+        w.shortage = 0; /* but a tenant must not take the room of the others */
     w.is_full = hf_store_is_full(cx->store) && !request->allows_oom && !request->is_read_only;
     if (w.is_full && request->has_flags && hf_store_entered(cx->store) == 0) {
         hf_reply_error(out, HF_ERR_OOM);

@@ -322,11 +322,14 @@ enum hf_disk_flags {
     HF_DISK_CRITICAL = 1 << 1,
     HF_DISK_STOPS_TOPICS = 1 << 2,
     HF_DISK_STOPS_TABLES = 1 << 3,
+    HF_DISK_STEP = 1 << 4, /* the remaining bits are a number that rises as the disk fills */
 };
 /* Reports those of this node to the other members. */
 void hf_consensus_set_disk(struct hf_consensus *c, uint8_t flags);
 /* A member that is known to have this shortage, preferably this node; 0 = none. */
 uint64_t hf_consensus_find_disk(const struct hf_consensus *c, enum hf_disk_flags flag);
+/* The highest known number of HF_DISK_STEP, and a member that has it. */
+unsigned hf_consensus_disk_step(const struct hf_consensus *c, uint64_t *node_id);
 /* The median of (voter's wall clock - ours) over the voters recently heard from, including this node. */
 int64_t hf_consensus_clock_offset_ms(const struct hf_consensus *c);
 /* The least amount by which the wall clocks of a majority of the voters are all ahead of (> 0) or all behind (< 0) the

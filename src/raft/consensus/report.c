@@ -178,16 +178,33 @@ static bool is_dispensable(const struct hf_consensus *c, const struct hf_other *
 }
 
 /* R15: only recent reports count. A member that is silent is down, and its disk does not fill up. */
+static bool is_disk_relevant(const struct hf_consensus *c, const struct hf_other *o)
+{
+    return !is_dispensable(c, o) && hf_consensus_now(c) - o->wall_heard_ms <= 10ull * HF_STATUS_INTERVAL_MS;
+}
+
+unsigned hf_consensus_disk_step(const struct hf_consensus *c, uint64_t *node_id)
+{
+    unsigned step = c->disk / HF_DISK_STEP;
+
+    *node_id = c->config.node_id;
+    for (const struct hf_other *o = c->others; o < c->others + c->n_others; o++) {
+        if (o->disk / HF_DISK_STEP > step && is_disk_relevant(c, o)) {
+            step = o->disk / HF_DISK_STEP;
+            *node_id = o->id;
+        }
+    }
+    return step;
+}
+
 uint64_t hf_consensus_find_disk(const struct hf_consensus *c, enum hf_disk_flags flag)
 {
-    uint64_t now = hf_consensus_now(c);
-
     if (c->disk & flag)
         return c->config.node_id;
     for (uint32_t i = 0; i < c->n_others; i++) {
         const struct hf_other *o = &c->others[i];
 
-        if ((o->disk & flag) && !is_dispensable(c, o) && now - o->wall_heard_ms <= 10ull * HF_STATUS_INTERVAL_MS)
+        if ((o->disk & flag) && is_disk_relevant(c, o))
             return o->id;
     }
     return 0;

@@ -109,7 +109,6 @@ const struct hf_state *hf_dispatcher_state(const struct hf_dispatcher *d);
 uint64_t hf_dispatcher_blocked(const struct hf_dispatcher *d);
 /* While node_id is not 0, writes that may grow the state fail with HF_OUTCOME_NO_SPACE, which names that node. */
 void hf_dispatcher_set_full_node(struct hf_dispatcher *d, uint64_t node_id);
-bool hf_dispatcher_is_disk_full(const struct hf_dispatcher *d);
 /* Returns the node's bits of enum hf_unready. It gathers the whole status, so it is for rare paths only. */
 uint32_t hf_dispatcher_unready(const struct hf_dispatcher *d);
 

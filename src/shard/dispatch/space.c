@@ -7,9 +7,11 @@ void hf_dispatcher_set_full_node(struct hf_dispatcher *d, uint64_t node_id)
     d->full_node_id = node_id;
 }
 
-bool hf_dispatcher_is_disk_full(const struct hf_dispatcher *d)
+enum hf_space_lack hf_dispatcher_lack(const struct hf_dispatcher *d, uint64_t realm)
 {
-    return d->full_node_id != 0;
+    if (d->space.find_lack != NULL)
+        return d->space.find_lack(d->space.data, realm);
+    return d->full_node_id != 0 ? HF_LACKS_DISK : HF_LACKS_NOTHING;
 }
 
 void hf_dispatcher_set_space_guard(struct hf_dispatcher *d, const struct hf_space_guard *guard)

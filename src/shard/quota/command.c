@@ -57,11 +57,26 @@ static void put_refusal(struct hf_buf *to, enum item item, struct hf_slice name,
     text->len = 0;
 }
 
+static void put_holder(struct hf_buf *to, enum item item, struct hf_sample holder)
+{
+    struct hf_buf text = {0};
+
+    if (item == ITEM_TENANT)
+        hf_buf_printf(&text, "the tenant '%.*s' has ", (int)holder.label.len, (const char *)holder.label.ptr);
+    else
+        hf_buf_printf(&text, "the root has ");
+    quota_put_bytes(&text, (uint64_t)holder.value);
+    hf_buf_printf(&text, ", and cannot add data until the disk has more room");
+    put_refusal(to, item, holder.label, &text);
+    hf_buf_free(&text);
+}
+
 static void put_refusals(const struct hf_quota *q, const struct usage *u, struct hf_buf *to)
 {
     const struct database_list *full = &q->databases.known.full;
+    bool is_root_refused = holders_disks_for(q, holders_root_bytes(q)).low != 0;
     const bool applies[] = {
-        [REASON_DISK] = q->disks.low != 0,
+        [REASON_DISK] = q->disks.low != 0 || is_root_refused || u->tenants.n != 0,
         [REASON_TOPICS_RESERVE] = q->disks.low == 0 && q->disks.topics != 0,
         [REASON_TABLES_RESERVE] = q->disks.low == 0 && q->disks.tables != 0,
         [REASON_TOPICS] = quota_are_topics_full(q),
@@ -75,6 +90,10 @@ static void put_refusals(const struct hf_quota *q, const struct usage *u, struct
         quota_put_reason(q, reason, hf_slice_str(""), &text);
         put_refusal(to, ITEM_NONE, hf_slice_str(""), &text);
     }
+    if (is_root_refused && q->holders.is_divided)
+        put_holder(to, ITEM_NONE, (struct hf_sample){hf_slice_str(""), (int64_t)holders_root_bytes(q)});
+    for (size_t i = 0; i < u->tenants.n; i++)
+        put_holder(to, ITEM_TENANT, u->tenants.at[i]);
     for (const struct hf_sample *topic = u->topics.at; topic < u->topics.at + u->topics.n; topic++) {
         if (!quota_is_topic_full(q, topic_sizes_find(&q->topics, 0, topic->label)))
             continue;
@@ -172,7 +191,7 @@ static void add_summary(struct sum *sum, struct hf_slice summary)
         line.name = hf_read_slice(&in);
         line.text = hf_read_slice(&in);
         line.bytes = (int64_t)hf_read_u64(&in);
-        if (!in.failed && line.item <= ITEM_NONE)
+        if (!in.failed && line.item < ITEMS)
             hf_buf_put(&sum->lines, &line, sizeof line);
     }
 }
@@ -244,7 +263,7 @@ static void reply_largest(struct hf_reply *out, const char *name, const struct v
 
 static void reply_refusals(struct hf_reply *out, const struct view *v)
 {
-    size_t shown[ITEM_NONE + 1] = {0}, mark;
+    size_t shown[ITEMS] = {0}, mark;
     uint32_t n = 0;
 
     hf_reply_bulk_str(out, "refusals");

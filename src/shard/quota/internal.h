@@ -2,6 +2,7 @@
  *
  *   quota.c    opening and closing; records the leader's decision in the state
  *   refuse.c   decides which writes are refused, and words the reasons
+ *   holders.c  divides the last free space among the tenants and the root
  *   report.c   the metrics, and the summary in errors
  *   command.c  HF.SPACE
  *   topics.c   keeps the size of each topic
@@ -37,7 +38,7 @@ struct topic_sizes {
     struct hf_agenda *agenda;   /* has the topics as values; its clock is `round` */
     struct hf_heap by_size[2];  /* of the root, and of tenants */
     struct sized_topic *shared; /* those with elsewhere_bytes */
-    uint64_t bytes;
+    uint64_t bytes, root_bytes;
     uint64_t n_added; /* topics of the root so far */
     struct hf_feed_listener listener;
     int64_t round;
@@ -111,16 +112,30 @@ struct shard_sizes {
     struct hf_command_hook hook;
 };
 
+#define HOLDERS_A_READ 128u
+
+struct holders {
+    bool is_divided;                       /* the limits below apply; otherwise a shortage applies to everyone */
+    uint64_t max_bytes, reserve_max_bytes; /* for any data, and for topics and tables in the reserve for keys */
+    struct hf_table known;
+    struct hf_buf wanted; /* u64 realms that wait for a measurement */
+    struct hf_state_read read;
+    uint32_t n_reading;
+    struct {
+        uint64_t realm, bytes;
+    } reading[HOLDERS_A_READ]; /* belongs to the state thread while n_reading is not 0 */
+};
+
 /* A statement fails at the first page that it cannot get, so the last few pages may remain unused. */
 static inline bool quota_is_nearly_reached(uint64_t bytes, uint64_t limit)
 {
     return limit != 0 && bytes >= limit - limit / 20;
 }
 
-enum item { ITEM_TOPIC, ITEM_TABLE, ITEM_DATABASE, ITEM_NONE };
+enum item { ITEM_TOPIC, ITEM_TABLE, ITEM_DATABASE, ITEM_NONE, ITEM_TENANT, ITEMS };
 enum kind { KIND_KEYS, KIND_TOPICS, KIND_TABLES, KIND_JOURNAL, KINDS };
 
-/* The largest topics, tables or SQL databases, in descending order. */
+/* The largest topics, tables, SQL databases or tenants, in descending order. */
 struct ranking {
     struct hf_sample *at;
     size_t n, n_max;
@@ -132,6 +147,7 @@ struct usage {
     uint64_t n_databases;
     uint64_t largest_topic_bytes; /* including its partitions in other shards */
     struct ranking topics, tables, databases;
+    struct ranking tenants; /* that a low disk refuses */
 };
 
 /* Why something is refused. */
@@ -149,6 +165,7 @@ struct hf_quota {
     struct table_sizes tables;
     struct database_sizes databases;
     struct shard_sizes shards;
+    struct holders holders;
     struct hf_command_hook space_hook, usage_hook;
     struct hf_list space_commands; /* that wait for other shards */
     struct hf_sql_room sql_room;
@@ -165,11 +182,28 @@ void quota_review(struct hf_quota *q);
 /* refuse.c */
 enum hf_space_verdict quota_check(void *data, struct hf_dispatch_req *req, uint64_t started_ns);
 void quota_refuse_for_disk(void *data, struct hf_dispatch_req *req);
+enum hf_space_lack quota_find_lack(void *data, uint64_t realm);
 bool quota_is_topic_full(const struct hf_quota *q, const struct sized_topic *t);
 bool quota_are_topics_full(const struct hf_quota *q);
 /* Appends the cause and the remedy. `topic` is the name for REASON_TOPIC. */
 void quota_put_reason(const struct hf_quota *q, enum reason reason, struct hf_slice topic, struct hf_buf *to);
 void quota_update_sql_room(struct hf_quota *q);
+
+/* holders.c. Sizes may be 0 unless holders.is_divided. */
+void holders_update_limits(struct hf_quota *q);
+/* The shortages that apply to a holder of this size. */
+struct hf_quota_disks holders_disks_for(const struct hf_quota *q, uint64_t bytes);
+uint64_t holders_root_bytes(const struct hf_quota *q);
+/* The last measurement, or 0 before the first. */
+uint64_t holders_bytes(struct hf_quota *q, uint64_t realm);
+/* Reports whether that is recent enough for a write that began at started_ns. hf_dispatcher_wake_growing follows. */
+bool holders_is_measured(struct hf_quota *q, uint64_t realm, uint64_t started_ns);
+/* Counts a write of a tenant. Returns false if earlier ones may have used its room, until the next measurement. */
+bool holders_admit(struct hf_quota *q, uint64_t realm, uint64_t bytes);
+void holders_refresh(struct hf_quota *q);
+/* Ranks the tenants that have written recently, and are too large to add data. */
+void holders_rank_refused(const struct hf_quota *q, struct ranking *r);
+void holders_free(struct holders *all);
 
 /* report.c */
 void quota_put_bytes(struct hf_buf *to, uint64_t bytes);

@@ -4,12 +4,13 @@
 #include "command/shortage.h"
 #include "quota/internal.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #define TICK_MS   100u
 #define REVIEW_MS 1000u
-/* Of the setting, without the flags. Further topics at their limit are refused only before the log. */
-#define NAMES_BYTES_MAX (HF_SETTING_VALUE_MAX - 8)
+/* Of the setting, without the flags and limits. Further topics at their limit are refused only before the log. */
+#define NAMES_BYTES_MAX (HF_SETTING_VALUE_MAX - 48)
 
 /* ---- the leader's decision ----------------------------------------------------------------------- */
 
@@ -54,23 +55,36 @@ static void put_full_topics(const struct hf_quota *q, struct hf_buf *to)
     hf_buf_free(&full.names);
 }
 
+static void put_holder_limits(const struct hf_quota *q, struct hf_buf *to)
+{
+    const struct holders *all = &q->holders;
+    uint64_t topics_max_bytes = q->disks.topics != 0 ? all->reserve_max_bytes : all->max_bytes;
+
+    hf_buf_printf(to, "/%" PRIu64 "/%" PRIu64, all->max_bytes, quota_are_topics_full(q) ? 0 : topics_max_bytes);
+}
+
 static void put_shortage(const struct hf_quota *q, struct hf_buf *to)
 {
+    struct hf_quota_disks root = holders_disks_for(q, holders_root_bytes(q));
     struct hf_buf names = {0};
     unsigned flags = 0;
 
     if (q->limits.topic_bytes != 0)
         put_full_topics(q, &names);
-    if (q->disks.low != 0)
+    if (q->holders.is_divided)
+        flags |= HF_SHORTAGE_DIVIDED;
+    if (root.low != 0)
         flags |= HF_SHORTAGE_LOW;
     if (q->disks.critical != 0)
         flags |= HF_SHORTAGE_CRITICAL;
-    if (q->disks.low != 0 || q->disks.topics != 0 || quota_are_topics_full(q))
+    if (root.low != 0 || root.topics != 0 || quota_are_topics_full(q))
         flags |= HF_SHORTAGE_TOPICS;
     if (names.len != 0)
         flags |= HF_SHORTAGE_NAMED;
     if (flags != 0)
         hf_buf_printf(to, "%u", flags);
+    if (q->holders.is_divided)
+        put_holder_limits(q, to);
     hf_buf_put(to, names.data, names.len);
     hf_buf_free(&names);
 }
@@ -117,6 +131,7 @@ void quota_review(struct hf_quota *q)
     if (!q->is_active || q->is_stopped)
         return;
     q->reviewed_ms = q->parts.env->boot_ms(q->parts.env);
+    holders_update_limits(q);
     record_shortage(q);
     quota_update_reports(q);
     quota_update_sql_room(q);
@@ -132,6 +147,7 @@ static void on_timer(struct hf_timer *timer)
     table_sizes_refresh(q);
     database_sizes_refresh(q);
     shard_sizes_refresh(q);
+    holders_refresh(q);
     if (q->parts.env->boot_ms(q->parts.env) >= q->reviewed_ms + REVIEW_MS)
         quota_review(q);
     q->parts.env->timer_start(q->parts.env, timer, TICK_MS);
@@ -166,14 +182,15 @@ void hf_quota_set_disks(struct hf_quota *q, struct hf_quota_disks disks)
         return;
     q->disks = disks;
     quota_review(q);
+    hf_dispatcher_wake_growing(q->parts.dispatcher);
 }
 
 static void activate(struct hf_quota *q)
 {
     q->is_active = true;
     space_command_start(q);
-    hf_dispatcher_set_space_guard(q->parts.dispatcher,
-                                  &(struct hf_space_guard){q, quota_check, quota_refuse_for_disk, &q->sql_room});
+    hf_dispatcher_set_space_guard(q->parts.dispatcher, &(struct hf_space_guard){q, quota_check, quota_refuse_for_disk,
+                                                                                quota_find_lack, &q->sql_room});
     topic_sizes_start(q);
     shard_sizes_start(q);
     q->parts.env->timer_start(q->parts.env, &q->timer, 0);
@@ -225,6 +242,7 @@ void hf_quota_close(struct hf_quota *q)
     topic_sizes_free(&q->topics);
     hf_btree_sizes_free(&q->tables.known);
     database_sizes_free(&q->databases);
+    holders_free(&q->holders);
     hf_buf_free(&q->applied);
     hf_buf_free(&q->proposed);
     hf_plan_free(&q->plan);

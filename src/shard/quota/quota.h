@@ -18,6 +18,7 @@ struct hf_quota_parts {
     struct hf_mesh *mesh;
     struct hf_router *router;
     struct hf_evictor *evictor;
+    struct hf_rights *rights;
     struct hf_stats *stats;
     uint64_t seed; /* random */
 };
@@ -27,10 +28,16 @@ struct hf_quota_limits {
     uint64_t topic_bytes, topics_bytes, sql_bytes;
 };
 
+/* A disk descends these steps, each an eighth of min-free-disk, from twice that threshold to half of it. */
+#define HF_QUOTA_STEPS       13u
+#define HF_QUOTA_STEPS_ABOVE 8u /* of them, those above the threshold */
+
 /* For each shortage, a member that reports it; 0 = none. */
 struct hf_quota_disks {
     uint64_t low, critical;
-    uint64_t topics, tables; /* the reserve for keys is all that is left for this kind */
+    uint64_t topics, tables;             /* the reserve for keys is all that is left for this kind */
+    uint64_t fullest, step;              /* the member with the highest step, and that step */
+    uint64_t free_bytes_min, keys_bytes; /* min-free-disk and disk-reserve-for-keys */
 };
 
 /* It is inactive until the first hf_quota_set_limits. */

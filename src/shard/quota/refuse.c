@@ -39,29 +39,38 @@ static void put_disk(const struct hf_quota *q, uint64_t node, struct hf_buf *to)
         hf_buf_printf(to, " of shard %" PRIu32, hf_mesh_shard(q->parts.mesh));
 }
 
-static void put_reserve(struct hf_buf *to, const char *kind, const char *remedy)
+static void put_holders(const struct hf_quota *q, uint64_t max_bytes, struct hf_buf *to)
 {
-    hf_buf_printf(to,
-                  " has only the reserve for keys left, so %s cannot grow: %s, free disk space on that node, or lower "
-                  "disk-reserve-for-keys",
-                  kind, remedy);
+    if (!q->holders.is_divided || max_bytes == 0)
+        return;
+    hf_buf_printf(to, " if a tenant or the root would have more than ");
+    quota_put_bytes(to, max_bytes);
+}
+
+static void put_reserve(const struct hf_quota *q, struct hf_buf *to, const char *kind, const char *remedy)
+{
+    hf_buf_printf(to, " has only the reserve for keys left, so %s cannot grow", kind);
+    put_holders(q, q->holders.reserve_max_bytes, to);
+    hf_buf_printf(to, ": %s, free disk space on that node, or lower disk-reserve-for-keys", remedy);
 }
 
 void quota_put_reason(const struct hf_quota *q, enum reason reason, struct hf_slice topic, struct hf_buf *to)
 {
     switch (reason) {
     case REASON_DISK:
-        put_disk(q, q->disks.low, to);
-        hf_buf_printf(to, " is nearly full, so writes that add data are refused: free disk space on it, delete keys, "
-                          "trim a topic, or drop a table and run VACUUM (min-free-disk is the threshold)");
+        put_disk(q, q->holders.is_divided ? q->disks.fullest : q->disks.low, to);
+        hf_buf_printf(to, " is nearly full, so writes that add data are refused");
+        put_holders(q, q->holders.max_bytes, to);
+        hf_buf_printf(to, ": free disk space on it, delete keys, trim a topic, or drop a table and run VACUUM "
+                          "(min-free-disk is the threshold)");
         break;
     case REASON_TOPICS_RESERVE:
         put_disk(q, q->disks.topics, to);
-        put_reserve(to, "topics", FREE_TOPICS ", drop a table and run holdfast compact");
+        put_reserve(q, to, "topics", FREE_TOPICS ", drop a table and run holdfast compact");
         break;
     case REASON_TABLES_RESERVE:
         put_disk(q, q->disks.tables, to);
-        put_reserve(to, "tables", FREE_TABLES " and run VACUUM, trim a topic");
+        put_reserve(q, to, "tables", FREE_TABLES " and run VACUUM, trim a topic");
         break;
     case REASON_TOPICS:
         hf_buf_printf(to, "the topics have reached");
@@ -96,17 +105,24 @@ void quota_refuse_for_disk(void *data, struct hf_dispatch_req *req)
     refuse(data, req, REASON_DISK, hf_slice_str(""));
 }
 
+enum hf_space_lack quota_find_lack(void *data, uint64_t realm)
+{
+    struct hf_quota_disks disks = holders_disks_for(data, holders_bytes(data, realm));
+
+    return disks.low != 0 ? HF_LACKS_DISK : disks.tables != 0 ? HF_LACKS_TABLES : HF_LACKS_NOTHING;
+}
+
 void quota_update_sql_room(struct hf_quota *q)
 {
+    struct hf_quota_disks root = holders_disks_for(q, holders_root_bytes(q));
     struct hf_sql_room *room = &q->sql_room;
     uint64_t n_pages = q->limits.sql_bytes / HF_PAGE_SIZE;
-    enum reason reason = q->disks.low ? REASON_DISK : q->disks.tables ? REASON_TABLES_RESERVE : REASON_TABLES;
+    enum reason reason = root.low ? REASON_DISK : root.tables ? REASON_TABLES_RESERVE : REASON_TABLES;
     struct hf_buf text = {0};
 
     n_pages -= n_pages < q->shards.n_pages ? n_pages : q->shards.n_pages;
     if (reason != REASON_TABLES || (q->limits.sql_bytes != 0 && n_pages == 0))
         n_pages = HF_SQL_NO_ROOM;
-    room->lacks_disk = reason != REASON_TABLES;
     room->pages_max = n_pages < UINT32_MAX ? (uint32_t)n_pages : 0;
     quota_put_reason(q, reason, hf_slice_str(""), &text);
     for (int i = 0; i < 2; i++)
@@ -119,6 +135,8 @@ void quota_update_sql_room(struct hf_quota *q)
 struct check {
     const struct hf_quota *q;
     uint64_t realm;
+    uint64_t held_bytes, added_bytes; /* by the realm, and by the commands so far; 0 unless the disk is divided */
+    struct hf_quota_disks disks;      /* for their sum */
     struct hf_shortage applied;
     bool are_sizes_old; /* a trim may have made room */
     bool must_wait;
@@ -161,7 +179,7 @@ static bool lacks_room_in_topics(struct check *c, const struct hf_command *row, 
 
     if (row->op == OP_COMPACT_STEP) /* it ends by freeing space */
         return false;
-    if (q->disks.topics != 0)
+    if (c->disks.topics != 0)
         return fail(c, REASON_TOPICS_RESERVE);
     if ((row->op != OP_APPEND && row->op != OP_PRODUCE && row->op != OP_RESTORE) ||
         (q->limits.topic_bytes == 0 && q->limits.topics_bytes == 0))
@@ -211,7 +229,7 @@ static bool lacks_room_in_tables(struct check *c, const struct hf_command *row, 
     struct hf_slice source = hf_sql_copied_database(row, args);
     uint64_t pages_max = c->q->sql_room.pages_max;
 
-    if (c->q->disks.tables != 0)
+    if (c->disks.tables != 0)
         return fail(c, REASON_TABLES_RESERVE);
     if (pages_max == 0 || c->realm != 0 || (row->op == HF_OP_SQL_CREATE && source.len == 0))
         return false;
@@ -219,10 +237,17 @@ static bool lacks_room_in_tables(struct check *c, const struct hf_command *row, 
            fail(c, REASON_TABLES);
 }
 
+static void add_arguments(struct check *c, const struct hf_args *args)
+{
+    for (uint32_t i = 1; i < args->n; i++)
+        c->added_bytes += args->at[i].len;
+    c->disks = holders_disks_for(c->q, c->held_bytes + c->added_bytes);
+}
+
 static bool lacks_room(void *data, const struct hf_command *row, const struct hf_args *args)
 {
     struct check *c = data;
-    const struct hf_quota_disks *disks = &c->q->disks;
+    const struct hf_quota_disks *disks = &c->disks;
 
     switch (hf_row_need(row, args)) {
     case HF_NEED_NONE:
@@ -234,6 +259,8 @@ static bool lacks_room(void *data, const struct hf_command *row, const struct hf
     case HF_NEED_DATA:
         break;
     }
+    if (c->q->holders.is_divided)
+        add_arguments(c, args);
     if (disks->low != 0)
         return fail(c, REASON_DISK);
     if (row->op == HF_OP_SQL_IMPORT_PAGES || row->op == HF_OP_SQL_CREATE)
@@ -241,24 +268,38 @@ static bool lacks_room(void *data, const struct hf_command *row, const struct hf
     return row->doc.group == HF_GROUP_TOPIC && lacks_room_in_topics(c, row, args);
 }
 
+static enum hf_space_verdict check_room(struct hf_quota *q, struct hf_dispatch_req *req, uint64_t started_ns)
+{
+    struct check c = {.q = q, .realm = req->context.carrier.realm};
+
+    if (!holders_is_measured(q, c.realm, started_ns))
+        return HF_SPACE_WAIT;
+    c.held_bytes = holders_bytes(q, c.realm);
+    c.disks = holders_disks_for(q, c.held_bytes);
+    c.applied = hf_shortage_parse(hf_buf_slice(&q->applied));
+    if (c.realm != 0)
+        c.applied = hf_shortage_of_tenant(c.applied, c.held_bytes);
+    c.are_sizes_old = q->topics.changed_ns >= q->topics.current_ns && started_ns >= q->topics.current_ns;
+    if (!hf_nested_find(req->command, &req->args, lacks_room, &c))
+        return c.realm == 0 || c.added_bytes == 0 || holders_admit(q, c.realm, c.added_bytes) ? HF_SPACE_ADMIT
+                                                                                              : HF_SPACE_WAIT;
+    if (c.must_wait)
+        return HF_SPACE_WAIT;
+    refuse(q, req, c.reason, c.topic);
+    return HF_SPACE_REFUSE;
+}
+
 enum hf_space_verdict quota_check(void *data, struct hf_dispatch_req *req, uint64_t started_ns)
 {
     struct hf_quota *q = data;
-    struct check c = {.q = q, .realm = req->context.carrier.realm};
 
     /* A shortage that an earlier leader or a backup has left is cleared before apply can refuse this write. */
     if (q->applied.len != 0 && q->topics.current_ns == 0)
         return HF_SPACE_WAIT;
     if (q->applied.len != 0 && q->reviewed_ms == 0)
         quota_review(q);
-    if ((q->disks.low | q->disks.topics | q->sql_room.pages_max | q->limits.topic_bytes | q->limits.topics_bytes) == 0)
+    if ((q->disks.low | q->disks.topics | q->holders.is_divided | q->sql_room.pages_max | q->limits.topic_bytes |
+         q->limits.topics_bytes) == 0)
         return HF_SPACE_ADMIT;
-    c.applied = hf_shortage_parse(hf_buf_slice(&q->applied));
-    c.are_sizes_old = q->topics.changed_ns >= q->topics.current_ns && started_ns >= q->topics.current_ns;
-    if (!hf_nested_find(req->command, &req->args, lacks_room, &c))
-        return HF_SPACE_ADMIT;
-    if (c.must_wait)
-        return HF_SPACE_WAIT;
-    refuse(q, req, c.reason, c.topic);
-    return HF_SPACE_REFUSE;
+    return check_room(q, req, started_ns);
 }

@@ -28,7 +28,7 @@ bool quota_may_see(const struct hf_rights_user *user, enum item item, struct hf_
 
     if (user == NULL || user->may_all)
         return true;
-    if (user->acl == NULL)
+    if (user->acl == NULL || item == ITEM_TENANT)
         return false;
     if (item == ITEM_TOPIC)
         return may_read(user, "topic:", name, "");
@@ -112,8 +112,10 @@ struct usage quota_gather(const struct hf_quota *q, const struct hf_rights_user 
         .tables = {.at = hf_calloc(n_max + 1, sizeof *u.tables.at), .n_max = n_max},
         .n_databases = totals.n_named + 1,
         .databases = {.at = hf_calloc(n_max + 1, sizeof *u.databases.at), .n_max = n_max},
+        .tenants = {.at = hf_calloc(n_max + 1, sizeof *u.tenants.at), .n_max = n_max},
     };
 
+    holders_rank_refused(q, &u.tenants);
     u.largest_topic_bytes = topic_sizes_largest(&q->topics);
     topic_sizes_walk(&q->topics, false, rank_topic, &(struct topic_ranking){&u.topics, user});
     for (size_t i = 0; i < q->tables.known.n; i++)
@@ -135,6 +137,7 @@ void quota_free_usage(struct usage *u)
     hf_free(u->topics.at);
     hf_free(u->tables.at);
     hf_free(u->databases.at);
+    hf_free(u->tenants.at);
 }
 
 static uint64_t limited_table_bytes(const struct hf_quota *q, const struct usage *u)
@@ -222,6 +225,9 @@ static void update_metrics(const struct hf_quota *q, const struct usage *u)
     hf_gauge_set(hf_stats_gauge(stats, "space_reserve_reached", NULL,
                                 "1 while topics or tables cannot grow because of disk-reserve-for-keys"),
                  (q->disks.topics | q->disks.tables) != 0);
+    hf_gauge_set(hf_stats_gauge(stats, "space_holder_limit_bytes", NULL,
+                                "Size above which a low disk refuses new data of a tenant or the root; -1 = none"),
+                 q->holders.is_divided && q->disks.step != 0 ? (int64_t)q->holders.max_bytes : -1);
 }
 
 void quota_update_reports(struct hf_quota *q)

@@ -92,6 +92,7 @@ static struct sized_topic *touch(struct topic_sizes *sizes, const struct hf_subj
 static void resize(struct topic_sizes *sizes, struct sized_topic *t, uint64_t bytes)
 {
     sizes->bytes += bytes - t->bytes;
+    sizes->root_bytes += t->is_tenants ? 0 : bytes - t->bytes;
     t->bytes = bytes;
     hf_heap_update(&sizes->by_size[t->is_tenants], &by_size, t);
 }
@@ -106,6 +107,7 @@ static void forget(struct topic_sizes *sizes, const struct hf_subject *topic, st
         *at = t->next_shared;
     }
     sizes->bytes -= t->bytes;
+    sizes->root_bytes -= t->is_tenants ? 0 : t->bytes;
     hf_heap_remove(&sizes->by_size[t->is_tenants], &by_size, t);
     hf_agenda_set(sizes->agenda, topic, (union hf_agenda_value){0});
     hf_free(t);

@@ -809,9 +809,9 @@ static void open_services(struct hf_replica *node)
     node->compactor = hf_compactor_open(node->broker);
     node->evictor = hf_evictor_open(node->env, node->state, node->proposer, node->dispatcher, node->rights,
                                     node->config.dispatch.seed);
-    node->quota =
-        hf_quota_open(&(struct hf_quota_parts){node->env, node->state, node->proposer, node->dispatcher, node->mesh,
-                                               node->router, node->evictor, node->stats, node->config.dispatch.seed});
+    node->quota = hf_quota_open(&(struct hf_quota_parts){node->env, node->state, node->proposer, node->dispatcher,
+                                                         node->mesh, node->router, node->evictor, node->rights,
+                                                         node->stats, node->config.dispatch.seed});
     node->reaper =
         hf_reaper_open(&(struct hf_reaper_parts){node->env, node->state, node->proposer, node->dispatcher, node->mesh});
     node->tier = hf_tier_open(node->broker, &node->config.tier);

@@ -65,6 +65,7 @@ struct hf_space {
     uint32_t n_samples;
     bool is_sampling, is_closing;
     enum hf_space_level level;
+    unsigned step; /* see HF_QUOTA_STEPS */
     uint64_t free_bytes, topics_free_bytes;
     uint64_t low_on; /* the member whose low disk causes writes to be refused; 0 = none */
     char problem[HF_SPACE_PROBLEM_BYTES];
@@ -189,10 +190,15 @@ static void update_cluster(struct hf_space *space)
 {
     const struct hf_consensus *c = space->consensus;
     uint64_t low_on = hf_consensus_find_disk(c, HF_DISK_LOW);
+    struct hf_quota_disks disks = {.low = low_on,
+                                   .critical = hf_consensus_find_disk(c, HF_DISK_CRITICAL),
+                                   .topics = hf_consensus_find_disk(c, HF_DISK_STOPS_TOPICS),
+                                   .tables = hf_consensus_find_disk(c, HF_DISK_STOPS_TABLES),
+                                   .free_bytes_min = space->free_bytes_min,
+                                   .keys_bytes = space->keys_bytes};
 
-    hf_quota_set_disks(space->quota, (struct hf_quota_disks){low_on, hf_consensus_find_disk(c, HF_DISK_CRITICAL),
-                                                             hf_consensus_find_disk(c, HF_DISK_STOPS_TOPICS),
-                                                             hf_consensus_find_disk(c, HF_DISK_STOPS_TABLES)});
+    disks.step = hf_consensus_disk_step(c, &disks.fullest);
+    hf_quota_set_disks(space->quota, disks);
     if (low_on == space->low_on)
         return;
     space->low_on = low_on;
@@ -323,12 +329,24 @@ static void update_keys_reserve(struct hf_space *space)
     space->stops_tables = is_in_keys_reserve(space, usable_data_bytes(space), space->stops_tables);
 }
 
+/* A step is left only at a quarter of its height above its threshold, so that it does not flap. */
+static void update_step(struct hf_space *space)
+{
+    uint64_t height = space->free_bytes_min / HF_QUOTA_STEPS_ABOVE, free_bytes = usable_bytes(space);
+    unsigned step = 0;
+
+    while (step < HF_QUOTA_STEPS &&
+           free_bytes < 2 * space->free_bytes_min - step * height + (step < space->step ? height / 4 : 0))
+        step++;
+    space->step = step;
+}
+
 static uint8_t disk_flags(const struct hf_space *space)
 {
     return (uint8_t)((space->level >= HF_SPACE_LOW ? HF_DISK_LOW : 0) |
                      (space->level == HF_SPACE_CRITICAL ? HF_DISK_CRITICAL : 0) |
                      (space->stops_topics ? HF_DISK_STOPS_TOPICS : 0) |
-                     (space->stops_tables ? HF_DISK_STOPS_TABLES : 0));
+                     (space->stops_tables ? HF_DISK_STOPS_TABLES : 0) | space->step * HF_DISK_STEP);
 }
 
 static void log_ballast(const struct hf_space *space, struct sample *l)
@@ -371,6 +389,7 @@ static void on_sampled(struct hf_job *job)
         hf_gauge_set(space->free_gauge, (int64_t)space->free_bytes);
         update_level(space);
         update_keys_reserve(space);
+        update_step(space);
         hf_consensus_set_disk(space->consensus, disk_flags(space));
     }
     update_cluster(space);

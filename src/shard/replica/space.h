@@ -15,7 +15,8 @@
  * A separate topics-dir is monitored in the same way and has its own reserve; the fuller disk determines the level.
  * Blocks that wait in memory count as used space.
  *
- * Above level 2, disk-reserve-for-keys stops topics and tables earlier than keys.
+ * Above level 2, disk-reserve-for-keys stops topics and tables earlier than keys. In a cluster with tenants, the
+ * largest are refused from level 1 on, and the smallest only in the middle of level 2 (quota/holders.c).
  *
  * A node also deletes the reserve when it stops for lack of space or starts on a full disk, so that it can start.
  *

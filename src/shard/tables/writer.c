@@ -701,18 +701,23 @@ static bool fill_job(struct hf_sql_writer *s, uint64_t n_arrived)
 static const struct hf_sql_room *room_of(const struct hf_sql_writer *s)
 {
     static const struct hf_sql_room none = {.pages_max = HF_SQL_NO_ROOM, .text = {NO_DISK, NO_DISK}};
-    const struct hf_sql_room *room = hf_dispatcher_sql_room(s->all->parts.dispatcher);
+    const struct hf_dispatcher *d = s->all->parts.dispatcher;
 
-    if (s->realm.id == 0 || room == NULL)
-        return room;
-    return room->lacks_disk ? &none : NULL;
+    if (s->realm.id == 0)
+        return hf_dispatcher_sql_room(d);
+    return hf_dispatcher_lack(d, s->realm.id) != HF_LACKS_NOTHING ? &none : NULL;
+}
+
+static bool lacks_disk(const struct hf_sql_writer *s)
+{
+    return hf_dispatcher_lack(s->all->parts.dispatcher, s->realm.id) == HF_LACKS_DISK;
 }
 
 static void copy_room(const struct hf_sql_writer *s, struct hf_write_job *job)
 {
     const struct hf_sql_room *room = room_of(s);
 
-    job->is_disk_full = hf_dispatcher_is_disk_full(s->all->parts.dispatcher);
+    job->is_disk_full = lacks_disk(s);
     if (room != NULL)
         job->room = *room;
     else
@@ -723,7 +728,7 @@ static bool has_lost_room(const struct hf_sql_writer *s)
 {
     const struct hf_sql_room *room = room_of(s);
 
-    return (!s->job.is_disk_full && hf_dispatcher_is_disk_full(s->all->parts.dispatcher)) ||
+    return (!s->job.is_disk_full && lacks_disk(s)) ||
            (room != NULL && room->pages_max == HF_SQL_NO_ROOM && s->job.room.pages_max != HF_SQL_NO_ROOM);
 }
 
