@@ -23,6 +23,7 @@ from tiers import QUICK, check, files_of, objects_in, status, value
 LEAVE, LIST_GROUPS, LOG_DIRS, LIST_TRANSACTIONS, CONSUMER_HEARTBEAT = 13, 16, 35, 66, 68
 NO_TOPIC, NOT_LEADER, NOT_COORDINATOR, UNKNOWN_MEMBER, CLUSTER_DENIED, POLICY = 3, 6, 16, 25, 31, 44
 INVALID_TXN_STATE, INVALID_MAPPING, STORAGE_ERROR, LOGIN_FAILED, UNKNOWN_ID = 48, 49, 56, 58, 100
+SEGMENT_FILE_BYTES = 4096
 STEP = 10 ** 12  # HF_OFFSET_STEP
 LOWER, UPPER = range(8192), range(8192, 16384)
 PATIENT = ["--no-leader-timeout", "60000", "--no-leader-disconnect", "0"]
@@ -235,7 +236,7 @@ def test_records_count_towards_the_size_limit():
         sender = k.ask(INIT_PRODUCER_ID, 0, None, 0)[2:]
         assert k.produce("t", 0, batch([b"once"], *sender, 0)) == (0, 48)
         p = begin(node, "full", b"open")
-        assert 96000 < tenants.info(node, "full")["topic-bytes"] < 110000
+        assert 96000 < tenants.info(node, "full")["topic-bytes"] - 6 * SEGMENT_FILE_BYTES < 110000
         node.call("HF.TENANT", "LIMIT", "full", "MAX-BYTES", 90000)
 
         for command in (["HF.PRODUCE", "t", "VALUE", 1], ["HF.TOPIC", "CREATE", "u"],
@@ -251,7 +252,8 @@ def test_records_count_towards_the_size_limit():
         other.call("HF.TOPIC", "CREATE", "keyed", "SET", "segment.bytes", 16000, "SET", "cleanup.policy", "compact")
         for n in range(48):
             other.call("HF.PRODUCE", "keyed", "KEY", "k", "VALUE", value(n))
-        wait_for("compaction to free space", lambda: tenants.info(node, "other")["topic-bytes"] < 10000)
+        wait_for("compaction to free space",
+                 lambda: tenants.info(node, "other")["topic-bytes"] < 10000 + SEGMENT_FILE_BYTES)
 
 
 def import_topic(node, name):

@@ -21,7 +21,7 @@ static bool has_used_excess(struct hf_store *s)
     struct hf_realm_note note;
 
     (void)hf_realm_note(s, hf_store_entered(s), &note);
-    return size_of(s).bytes > note.max_bytes + note.max_bytes / HF_REALM_EXCESS_PARTS + HF_REALM_EXCESS_BYTES;
+    return size_of(s).bytes > note.max_bytes + hf_realm_margin(note.max_bytes);
 }
 
 static void apply_unless_growing(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_reader *in,

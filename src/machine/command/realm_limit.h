@@ -18,6 +18,11 @@
  */
 #define HF_REALM_FULL_SCRIPT_BYTES (1u << 20)
 
+static inline uint64_t hf_realm_margin(uint64_t max_bytes)
+{
+    return max_bytes / HF_REALM_EXCESS_PARTS + HF_REALM_EXCESS_BYTES;
+}
+
 static inline bool hf_realm_is_full(const struct hf_store *s)
 {
     return hf_store_is_full(s) && hf_store_entered(s) != 0;

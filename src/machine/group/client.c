@@ -56,7 +56,7 @@ static bool put_offset(struct group *g, const struct hf_group_offset *offset, st
     if (error == HF_KAFKA_POLICY_VIOLATION)
         hf_reply_errorf(out, "ERR the %s has reached the limit of %u groups", hf_broker_holder(g->store),
                         hf_broker_count_max(g->store, HF_GROUPS_MAX, HF_COUNT_GROUPS));
-    else if (error == HF_KAFKA_STORAGE_ERROR)
+    else if (error == HF_KAFKA_STORAGE_ERROR || error == HF_KAFKA_INVALID_COMMIT_OFFSET_SIZE)
         hf_reply_error(out, "NOSPACE " HF_TENANT_FULL);
     else if (error != HF_KAFKA_NONE)
         hf_reply_error(out, ERR_NO_TOPIC);

@@ -304,7 +304,7 @@ static size_t subscribed_bytes(const struct group *g, struct hf_slice id)
 
 bool consumer_fits(const struct group *g, struct hf_slice id, size_t bytes)
 {
-    return g->bytes - subscribed_bytes(g, id) + bytes <= HF_GROUP_BYTES_MAX && !hf_broker_realm_is_overfull(g->store);
+    return group_may_replace(g, subscribed_bytes(g, id), bytes);
 }
 
 static void put_subscription(struct group *g, struct hf_slice id, struct hf_slice subscription, struct hf_slice pattern)

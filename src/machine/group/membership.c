@@ -116,10 +116,9 @@ static enum hf_kafka_error check_protocols(const struct group *g, const struct j
 
     if (g->n_members != 0 && (!hf_slice_eq(j->type, group_text(&g->type)) || !group_accepts(g, id, j->protocols)))
         return HF_KAFKA_INCONSISTENT_GROUP_PROTOCOL;
-    if (g->bytes - group_extra_get(g, GROUP_PROTOCOLS, id).len + j->protocols.len > HF_GROUP_BYTES_MAX ||
-        hf_broker_realm_is_overfull(g->store))
-        return HF_KAFKA_GROUP_MAX_SIZE_REACHED;
-    return HF_KAFKA_NONE;
+    return group_may_replace(g, group_extra_get(g, GROUP_PROTOCOLS, id).len, j->protocols.len)
+               ? HF_KAFKA_NONE
+               : HF_KAFKA_GROUP_MAX_SIZE_REACHED;
 }
 
 static void admit(struct group *g, const struct join *j, struct group_member *m)
@@ -386,7 +385,9 @@ void group_apply_sync(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
     error = group_find_sender(&g, &sender, &m);
     if (error == HF_KAFKA_NONE && (differs(type, &g.type) || differs(protocol, &g.protocol)))
         error = HF_KAFKA_INCONSISTENT_GROUP_PROTOCOL;
-    if (error == HF_KAFKA_NONE && (assignments.len > HF_GROUP_BYTES_MAX || hf_broker_realm_is_overfull(g.store)))
+    if (error == HF_KAFKA_NONE &&
+        (assignments.len > HF_GROUP_BYTES_MAX ||
+         hf_broker_realm_refuses(g.store, HF_DATA_CLIENTS, (int64_t)assignments.len, &g.tail_bytes)))
         error = HF_KAFKA_MESSAGE_TOO_LARGE;
     if (error == HF_KAFKA_NONE) {
         m.synced = g.generation;

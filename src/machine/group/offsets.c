@@ -7,11 +7,13 @@
 
 #include "base/mem.h"
 #include "group/rebalance.h"
+#include "store/size.h"
 #include "topic/fence.h"
 #include "topic/realm.h"
 #include "topic/topic.h"
 
 #define NAME_SUFFIX_BYTES 5u
+#define FIXED_BYTES       36u /* of a value, before the metadata */
 
 static struct hf_slice item_name(struct hf_slice topic, int32_t partition, struct group_text *name)
 {
@@ -80,14 +82,31 @@ static uint64_t topic_id_of(const struct group *g, struct hf_slice topic, int64_
     return hf_topic_find(g->store, topic, &info) && partition >= 0 && partition < info.n_partitions ? info.id : 0;
 }
 
-static enum hf_kafka_error prepare(struct group *g, const struct hf_group_offset *offset, struct group_commit *c)
+/* Returns by how much the offset is larger than the one that it replaces in this key. */
+static int64_t growth_of(const struct group *g, struct hf_slice key, const struct hf_group_offset *offset)
+{
+    int64_t bytes = (int64_t)(FIXED_BYTES + offset->metadata.len);
+    struct group_text name;
+    struct hf_item old;
+
+    if (hf_store_entered(g->store) == 0 || hf_store_level(g->store) < HF_LEVEL_SHARES)
+        return 0;
+    if (hf_store_item_get(g->store, key, item_name(offset->topic, offset->partition, &name), &old))
+        return bytes - (int64_t)old.value.len;
+    return bytes + (int64_t)(name.len + HF_SIZE_PER_ITEM);
+}
+
+/* `replaced` is the key that has the offset which this one will replace, if there is any. */
+static enum hf_kafka_error prepare(struct group *g, struct hf_slice replaced, const struct hf_group_offset *offset,
+                                   struct group_commit *c)
 {
     *c = (struct group_commit){*offset, topic_id_of(g, offset->topic, offset->partition), g->cx->revision,
                                g->cx->now_ms};
     if (c->topic_id == 0)
         return HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    if (hf_broker_realm_is_overfull(g->store))
-        return HF_KAFKA_STORAGE_ERROR;
+    if (hf_broker_realm_refuses(g->store, HF_DATA_OFFSETS, growth_of(g, replaced, offset), &g->tail_bytes))
+        return hf_store_level(g->store) >= HF_LEVEL_SHARES ? HF_KAFKA_INVALID_COMMIT_OFFSET_SIZE
+                                                           : HF_KAFKA_STORAGE_ERROR;
     return offset->metadata.len > HF_GROUP_OFFSET_METADATA_MAX ? HF_KAFKA_OFFSET_METADATA_TOO_LARGE : group_create(g);
 }
 
@@ -95,7 +114,7 @@ enum hf_kafka_error group_offset_put(struct group *g, const struct hf_group_offs
 {
     struct group_commit c;
     struct group_text key;
-    enum hf_kafka_error error = prepare(g, offset, &c);
+    enum hf_kafka_error error = prepare(g, group_key(g, "co", &key), offset, &c);
 
     if (error == HF_KAFKA_NONE)
         put(g, group_key(g, "co", &key), &c);
@@ -337,7 +356,13 @@ enum hf_kafka_error hf_group_add_pending(struct hf_apply_ctx *cx, struct hf_slic
     struct group g;
 
     group_open(&g, cx, group);
-    error = prepare(&g, offset, &c);
+    g.tail_bytes = 0; /* the group is opened for each offset */
+    /* Only the first pending offset of a partition takes the place of the committed one. */
+    if (hf_store_entered(g.store) != 0 && hf_store_level(g.store) >= HF_LEVEL_SHARES &&
+        count_pending(&g, offset->topic, offset->partition) != 0)
+        error = prepare(&g, pending_key(&g, producer_id, &key), offset, &c);
+    else
+        error = prepare(&g, group_key(&g, "co", &key), offset, &c);
     if (error == HF_KAFKA_NONE && put(&g, pending_key(&g, producer_id, &key), &c))
         add_to_pending_count(&g, offset, 1);
     group_close(&g);

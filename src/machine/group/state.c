@@ -83,7 +83,7 @@ void group_open_to_read(struct group *g, struct hf_store *store, struct hf_slice
     struct hf_reader in;
     struct hf_row row;
 
-    *g = (struct group){.store = store, .name = name, .outer_database = hf_store_selected(store)};
+    *g = (struct group){.store = store, .name = name, .outer_database = hf_store_selected(store), .tail_bytes = -1};
     hf_store_select(store, HF_DATABASE_BROKER);
     g->exists = hf_store_get(store, group_key(g, "gr", &key), &row);
     if (!g->exists)
@@ -201,6 +201,12 @@ enum hf_kafka_error group_create(struct group *g)
     g->active_ms = g->cx->now_ms;
     g->sweep_ms = g->cx->now_ms + GROUP_SWEEP_MS;
     return HF_KAFKA_NONE;
+}
+
+bool group_may_replace(const struct group *g, size_t old_bytes, size_t bytes)
+{
+    return g->bytes - old_bytes + bytes <= HF_GROUP_BYTES_MAX &&
+           !hf_broker_realm_refuses(g->store, HF_DATA_CLIENTS, (int64_t)bytes - (int64_t)old_bytes, &(int64_t){-1});
 }
 
 enum hf_kafka_error group_delete(struct group *g)

@@ -71,6 +71,7 @@ struct group {
     struct hf_apply_ctx *cx; /* NULL in a read */
     struct hf_slice name;
     unsigned outer_database;
+    int64_t tail_bytes; /* for hf_broker_realm_refuses */
     bool exists;
     bool is_changed;               /* group_close stores it */
     bool has_news;                 /* group_close wakes the requests that wait for it, and the leader's duty */
@@ -101,6 +102,8 @@ void group_close(struct group *g);
 enum hf_ownership group_ownership(struct hf_store *store, struct hf_slice name);
 /* Does nothing if the group exists. */
 enum hf_kafka_error group_create(struct group *g);
+/* Reports whether the group and its tenant have room for a member's protocols or subscription of another size. */
+bool group_may_replace(const struct group *g, size_t old_bytes, size_t bytes);
 /* Deletes a group with its offsets, unless it has members or pending offsets. */
 enum hf_kafka_error group_delete(struct group *g);
 /* Builds the key of this kind in `key`. */

@@ -5,6 +5,7 @@
 #include "topic/compact.h"
 
 #include "topic/handlers.h"
+#include "topic/realm.h"
 #include "topic/visit.h"
 
 #define STEP_BYTES  (1 << 20)
@@ -135,7 +136,7 @@ static bool list_block(void *data, const struct hf_item *item)
 static unsigned list_step(struct hf_store *store, const struct topic *t, const struct partition *p, struct step *s)
 {
     struct hf_slice blocks = PART(p, PART_BLOCKS);
-    int64_t half = t->settings[TOPIC_SEGMENT_BYTES] / 2, small = half < STEP_BYTES ? half : STEP_BYTES;
+    int64_t half = segment_bytes_max(store, t) / 2, small = half < STEP_BYTES ? half : STEP_BYTES;
     uint64_t rank = part_rank(store, PART(p, PART_SEGMENTS), s->next);
     unsigned flags = 0;
     struct segment g;
@@ -246,7 +247,8 @@ static void insert_block(struct hf_apply_ctx *cx, const struct topic *t, struct 
     struct hf_segment file;
     struct segment g;
     bool continues = rank != 0 && segment_at(cx->store, p, rank - 1, &g) && g.is_compacted &&
-                     g.file_bytes + (int64_t)b->batches.len <= t->settings[TOPIC_SEGMENT_BYTES] &&
+                     (g.file_bytes + (int64_t)b->batches.len <= segment_bytes_max(cx->store, t) ||
+                      (g.is_charged && g.file_bytes < HF_SEGMENT_FILE_BYTES)) &&
                      hf_segment_get(cx->store, g.id, &file) && file.place == HF_SEGMENT_LOCAL;
 
     if (!continues)

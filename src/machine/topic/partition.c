@@ -17,7 +17,7 @@ static const size_t fields[] = {
 };
 #define N_FIELDS (sizeof fields / sizeof fields[0])
 
-enum { SEGMENT_CLOSED = 1 << 0, SEGMENT_COMPACTED = 1 << 1 };
+enum { SEGMENT_CLOSED = 1 << 0, SEGMENT_COMPACTED = 1 << 1, SEGMENT_CHARGED = 1 << 2 };
 
 struct part_key part_key(const struct partition *p, enum part part)
 {
@@ -184,6 +184,7 @@ struct segment segment_decode(const struct hf_item *item)
     flags = hf_read_u8(&in);
     g.is_closed = (flags & SEGMENT_CLOSED) != 0;
     g.is_compacted = (flags & SEGMENT_COMPACTED) != 0;
+    g.is_charged = (flags & SEGMENT_CHARGED) != 0;
     return g;
 }
 
@@ -208,7 +209,8 @@ void segment_put(struct hf_apply_ctx *cx, const struct partition *p, uint64_t ra
     hf_store_u64(bytes + 16, (uint64_t)g->bytes);
     hf_store_u64(bytes + 24, (uint64_t)g->last_ms);
     hf_store_u64(bytes + 32, (uint64_t)g->max_timestamp);
-    bytes[40] = (uint8_t)((g->is_closed ? SEGMENT_CLOSED : 0) | (g->is_compacted ? SEGMENT_COMPACTED : 0));
+    bytes[40] = (uint8_t)((g->is_closed ? SEGMENT_CLOSED : 0) | (g->is_compacted ? SEGMENT_COMPACTED : 0) |
+                          (g->is_charged ? SEGMENT_CHARGED : 0));
     if (is_new)
         hf_store_stream_add(cx->store, PART(p, PART_SEGMENTS), cx->revision, (uint64_t)g->last, name);
     else

@@ -5,6 +5,8 @@
 #include "command/args.h"
 #include "command/common_head.h"
 #include "command/feed.h"
+#include "command/realm_limit.h"
+#include "command/shortage.h"
 #include "records/remote.h"
 #include "topic/fence.h"
 #include "topic/state.h"
@@ -53,10 +55,48 @@ bool hf_broker_realm_is_full(struct hf_store *s)
 
 bool hf_broker_realm_is_overfull(struct hf_store *s)
 {
-    uint64_t realm = hf_store_entered(s), bytes = realm != 0 ? hf_store_realm_size(s, realm).broker_bytes : 0;
+    uint64_t realm = hf_store_entered(s), limit = realm != 0 ? max_bytes(s) : 0;
 
-    return bytes > HF_TENANT_BROKER_EXCESS_BYTES && max_bytes(s) != 0 &&
-           bytes - HF_TENANT_BROKER_EXCESS_BYTES > max_bytes(s);
+    return limit != 0 && hf_store_realm_size(s, realm).bytes > limit + hf_realm_margin(limit);
+}
+
+static int64_t measure_tails(struct hf_store *s)
+{
+    struct topic t = {0};
+    uint64_t bytes = 0;
+
+    while (topic_next(s, t.id + 1, &t))
+        for (struct partition p = {.topic = t.id}; p.index < t.n_partitions; p.index++)
+            bytes += hf_store_key_size(s, PART(&p, PART_TAIL));
+    return (int64_t)bytes;
+}
+
+bool hf_broker_realm_refuses(struct hf_store *s, enum hf_broker_data kind, int64_t added_bytes, int64_t *tail_bytes)
+{
+    struct hf_realm_size size;
+    struct hf_shortage shortage;
+    uint64_t limit, margin, rows_bytes;
+
+    if (hf_store_entered(s) == 0)
+        return false;
+    size = hf_store_realm_size(s, hf_store_entered(s));
+    limit = max_bytes(s);
+    if (hf_store_level(s) < HF_LEVEL_SHARES)
+        return limit != 0 && size.broker_bytes > limit + HF_TENANT_BROKER_EXCESS_BYTES;
+    if (added_bytes <= 0)
+        return false;
+    rows_bytes = size.broker_bytes + (uint64_t)added_bytes;
+    margin = kind * hf_realm_margin(limit);
+    shortage = hf_shortage_get(s);
+    if (limit == 0 || size.bytes + (uint64_t)added_bytes <= limit + margin)
+        margin = UINT64_MAX;
+    if (shortage.flags & HF_SHORTAGE_DIVIDED)
+        margin = hf_min_u64(margin, shortage.max_bytes + (uint64_t)kind * HF_TENANT_BROKER_SHORTAGE_BYTES);
+    if (rows_bytes <= margin)
+        return false;
+    if (*tail_bytes < 0)
+        *tail_bytes = measure_tails(s);
+    return rows_bytes > margin + (uint64_t)*tail_bytes;
 }
 
 /* ---- restores of the cluster --------------------------------------------------------------------- */

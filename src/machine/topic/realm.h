@@ -15,10 +15,12 @@ void hf_broker_list_segments(struct hf_store *s, struct hf_buf *ids);
 
 /* ---- limits, which are part of the replicated semantics ------------------------------------------ */
 
-#define HF_TENANT_MEMBERS_MAX           10000u /* of all groups together */
-#define HF_TENANT_PRODUCERS_MAX         10000u /* a further one displaces the one that has been idle longest */
-#define HF_TENANT_TRANSACTIONAL_IDS_MAX 1000u  /* likewise */
-#define HF_TENANT_BROKER_EXCESS_BYTES   (256u << 20)
+#define HF_TENANT_MEMBERS_MAX           10000u       /* of all groups together */
+#define HF_TENANT_PRODUCERS_MAX         10000u       /* a further one displaces the one that has been idle longest */
+#define HF_TENANT_TRANSACTIONAL_IDS_MAX 1000u        /* likewise */
+#define HF_TENANT_BROKER_EXCESS_BYTES   (256u << 20) /* below HF_LEVEL_SHARES */
+#define HF_TENANT_BROKER_SHORTAGE_BYTES (16u << 20)  /* that groups may use beyond the limit of a low disk */
+#define HF_SEGMENT_FILE_BYTES           4096u /* counts for each segment, because a file uses whole disk blocks */
 
 #define HF_TENANT_FULL "the tenant has reached its size limit: delete data, or ask the operator to raise max-bytes"
 
@@ -36,9 +38,16 @@ static inline const char *hf_broker_holder(struct hf_store *s)
 }
 /* Reports whether the entered realm has reached its size limit, so that it accepts no records or partitions. */
 bool hf_broker_realm_is_full(struct hf_store *s);
-/* Groups keep working in a full realm, until the broker's rows alone exceed the limit by
- * HF_TENANT_BROKER_EXCESS_BYTES. */
+/* Reports whether it exceeds that limit by more than its margin (command/realm_limit.h). */
 bool hf_broker_realm_is_overfull(struct hf_store *s);
+
+/* The number of margins that each may use. Consumers can thus still join after offsets have taken all that they may. */
+enum hf_broker_data { HF_DATA_OFFSETS = 1, HF_DATA_CLIENTS = 2 };
+/* Reports whether the entered realm must refuse a change of groups or transactions that adds this many bytes. They
+ * keep working in a full realm, within its margin (R847). If records have overshot the margin, they have one of their
+ * own. That needs a visit of all partitions, whose result is kept in *tail_bytes, which the caller sets to -1 once for
+ * a request. With 0 there, no partition is visited. */
+bool hf_broker_realm_refuses(struct hf_store *s, enum hf_broker_data kind, int64_t added_bytes, int64_t *tail_bytes);
 
 /* ---- restores of the cluster (R627) -------------------------------------------------------------- */
 

@@ -83,7 +83,12 @@ static bool must_roll(struct hf_visit *v, const struct topic *t, const struct pa
         return false;
     if (is_compacted && open_ms > t->settings[TOPIC_COMPACTION_LAG_MAX_MS])
         open_ms = t->settings[TOPIC_COMPACTION_LAG_MAX_MS];
-    return p->opened_ms != 0 && hf_visit_is_due(v, p->opened_ms, open_ms);
+    if (p->opened_ms == 0 || !hf_visit_is_due(v, p->opened_ms, open_ms))
+        return false;
+    if (!tail_is_kept(v->store, p))
+        return true;
+    hf_visit_again(v, v->now_ms + SLACK_MS_MAX); /* by then, the tenant may have room */
+    return false;
 }
 
 static void check_partition(struct hf_visit *v, const struct topic *t, const struct partition *p)

@@ -5,11 +5,42 @@
 #include "topic/state.h"
 
 #include "base/mem.h"
-#include "store/realms.h"
+#include "topic/realm.h"
 
 /* A list in the root, empty between entries: u64 topic, u32 partition, and the u64 realm unless it is the root. */
 #define FULL_KEY   hf_slice_str("p!")
 #define FULL_BYTES 12u
+
+/* ---- the files of a tenant (R848) ---------------------------------------------------------------- */
+
+static bool are_files_charged(struct hf_store *s)
+{
+    return hf_store_entered(s) != 0 && hf_store_level(s) >= HF_LEVEL_SHARES;
+}
+
+/* Trimmed blocks do not count, but stay in the first segment of each partition. Together they may use half of
+ * max-bytes. */
+int64_t segment_bytes_max(struct hf_store *s, const struct topic *t)
+{
+    int64_t bytes = t->settings[TOPIC_SEGMENT_BYTES], share;
+    struct hf_realm_note note;
+
+    if (!are_files_charged(s) || hf_realm_note(s, hf_store_entered(s), &note) == HF_REALM_ABSENT || note.max_bytes == 0)
+        return bytes;
+    share = (int64_t)(note.max_bytes / 2 / (catalog_get(s).n_partitions + 1));
+    return share < bytes ? share : bytes;
+}
+
+bool tail_is_kept(struct hf_store *s, const struct partition *p)
+{
+    struct segment last;
+
+    return p->tail_bytes != 0 && p->tail_bytes < HF_SEGMENT_FILE_BYTES && are_files_charged(s) &&
+           hf_broker_realm_is_overfull(s) &&
+           (!segment_at(s, p, hf_store_items(s, PART(p, PART_SEGMENTS)) - 1, &last) || last.is_closed);
+}
+
+/* ---- tails and blocks ---------------------------------------------------------------------------- */
 
 /* Between half a block and a whole one. Under an even load, all partitions would otherwise seal at the same time, and
  * apply would pause until their blocks are written. */
@@ -82,6 +113,9 @@ void segment_add_block(struct hf_apply_ctx *cx, const struct partition *p, struc
     if (g->id == 0) {
         g->id = hf_segment_create(cx->store, cx->revision);
         g->max_timestamp = -1;
+        g->is_charged = are_files_charged(cx->store);
+        if (g->is_charged)
+            hf_store_realm_charge(cx->store, hf_store_entered(cx->store), HF_CHARGE_RECORDS, HF_SEGMENT_FILE_BYTES);
     }
     b.at = hf_segment_append(cx->store, cx->records, cx->revision, g->id, bytes);
     block_add(cx, p, &b);
@@ -131,6 +165,11 @@ static void seal(struct hf_apply_ctx *cx, const struct topic *t, struct partitio
 {
     struct gather next = {.block_bytes = topic_block_bytes(cx->store, t), .left = p->tail_bytes};
 
+    if (tail_is_kept(cx->store, p))
+        return;
+    /* The size of a tenant grows only here, after the requests of the entry have been checked against its limit. */
+    if (are_files_charged(cx->store) && next.block_bytes < HF_SEGMENT_FILE_BYTES)
+        next.block_bytes = HF_SEGMENT_FILE_BYTES;
     while (next.left > 0) {
         struct segment g;
         uint64_t rank;
@@ -145,7 +184,7 @@ static void seal(struct hf_apply_ctx *cx, const struct topic *t, struct partitio
         if (p->opened_ms == 0)
             p->opened_ms = next.first_ms;
         segment_add_block(cx, p, &g, &next.bytes, next.first_ms, next.last_ms);
-        g.is_closed = g.file_bytes >= t->settings[TOPIC_SEGMENT_BYTES];
+        g.is_closed = g.file_bytes >= segment_bytes_max(cx->store, t);
         if (g.is_closed)
             p->opened_ms = 0;
         segment_put(cx, p, rank, &g, is_new);
@@ -162,6 +201,8 @@ void partition_roll(struct hf_apply_ctx *cx, const struct topic *t, struct parti
     struct segment g;
     uint64_t rank;
 
+    if (tail_is_kept(cx->store, p))
+        return;
     seal(cx, t, p);
     rank = find_open_segment(cx->store, p, &g);
     g.is_closed = true;

@@ -256,6 +256,7 @@ struct segment {
     int64_t last_ms, max_timestamp;
     bool is_closed; /* only the last segment may be open */
     bool is_compacted;
+    bool is_charged; /* HF_SEGMENT_FILE_BYTES count in the size of its realm */
 };
 struct segment segment_decode(const struct hf_item *item);
 bool segment_at(struct hf_store *s, const struct partition *p, uint64_t rank, struct segment *out);
@@ -295,6 +296,10 @@ bool hold_refuses(struct hf_store *s, const struct topic *t, const struct partit
 /* Appends a valid batch to the tail and returns its base offset. append_time is -1, or replaces its timestamps. */
 int64_t tail_append(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p, struct hf_slice batch,
                     int64_t append_time);
+/* The size at which a segment is closed. */
+int64_t segment_bytes_max(struct hf_store *s, const struct topic *t);
+/* Reports whether the tail stays in the store, because a file for it would enlarge an overfull tenant. */
+bool tail_is_kept(struct hf_store *s, const struct partition *p);
 /* Seals the tail and closes the last segment. Not allowed under a savepoint. */
 void partition_roll(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p);
 /* Appends consecutive batches as one block to a segment, and empties `bytes`. The caller stores the segment. */

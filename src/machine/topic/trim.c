@@ -2,7 +2,7 @@
 #include "topic/handlers.h"
 
 #include "records/remote.h"
-#include "store/realms.h"
+#include "topic/realm.h"
 
 static bool add_block_bytes(void *data, const struct hf_item *item)
 {
@@ -21,6 +21,13 @@ static void refund(struct hf_store *s, int64_t block_bytes)
     hf_store_realm_charge(s, hf_store_entered(s), HF_CHARGE_RECORDS, -block_bytes);
 }
 
+static void drop_segment(struct hf_apply_ctx *cx, const struct segment *g)
+{
+    hf_segment_drop(cx->store, cx->records, cx->revision, g->id);
+    if (g->is_charged)
+        refund(cx->store, HF_SEGMENT_FILE_BYTES);
+}
+
 /* Only the blocks of the last segment are visited, so the time does not depend on the number of blocks. */
 void partition_cut_blocks(struct hf_apply_ctx *cx, struct partition *p, int64_t from, int64_t until)
 {
@@ -34,7 +41,7 @@ void partition_cut_blocks(struct hf_apply_ctx *cx, struct partition *p, int64_t 
         int64_t bytes = 0;
 
         if (g.last < until) {
-            hf_segment_drop(cx->store, cx->records, cx->revision, g.id);
+            drop_segment(cx, &g);
             p->bytes -= g.bytes;
             rest = g.last + 1;
             continue;
@@ -91,7 +98,7 @@ void partition_remove(struct hf_apply_ctx *cx, struct partition *p)
     struct segment g;
 
     for (uint64_t rank = 0; p->bytes != p->tail_bytes && segment_at(cx->store, p, rank, &g); rank++)
-        hf_segment_drop(cx->store, cx->records, cx->revision, g.id);
+        drop_segment(cx, &g);
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
         hf_store_del(cx->store, PART(p, parts[i]));
     hf_store_del(cx->store, PART(p, PART_ROW));

@@ -162,6 +162,8 @@ static int plan_add(struct hf_plan *plan, const struct hf_args *args)
     return plan_form(plan, args, &add_form);
 }
 
+#define PARTITION_BYTES 64 /* about what a partition of a transaction adds to the state */
+
 /* Reads a topic's name and a partition. Returns the topic's id, or 0 if there is no such partition. */
 static uint64_t read_partition(struct hf_store *s, struct hf_reader *in, uint32_t *partition)
 {
@@ -176,7 +178,7 @@ static uint64_t read_partition(struct hf_store *s, struct hf_reader *in, uint32_
 static enum hf_kafka_error check_partitions(struct hf_store *s, struct hf_reader in, const struct hf_transaction *t,
                                             uint64_t *shards)
 {
-    uint64_t total = hf_transaction_partitions(s, t);
+    uint64_t before = hf_transaction_partitions(s, t), total = before;
 
     while (hf_reader_left(&in) > 0) {
         uint32_t partition;
@@ -187,6 +189,9 @@ static enum hf_kafka_error check_partitions(struct hf_store *s, struct hf_reader
         total += !hf_transaction_has_partition(s, t, topic, partition);
         *shards |= hf_partition_shard_bit(s, topic, partition);
     }
+    if (hf_store_level(s) >= HF_LEVEL_SHARES &&
+        hf_broker_realm_refuses(s, HF_DATA_CLIENTS, (int64_t)(total - before) * PARTITION_BYTES, &(int64_t){-1}))
+        return HF_KAFKA_POLICY_VIOLATION;
     return total > HF_TRANSACTION_PARTITIONS_MAX ? HF_KAFKA_POLICY_VIOLATION : HF_KAFKA_NONE;
 }
 
@@ -241,7 +246,8 @@ static enum hf_kafka_error add_group(struct hf_apply_ctx *cx, struct hf_reader *
         return error;
     if (group.len == 0 || group.len > HF_GROUP_NAME_MAX || may_leave(cx->store, group))
         return HF_KAFKA_INVALID_GROUP_ID;
-    if (t.n_groups == HF_TRANSACTION_GROUPS_MAX || hf_broker_realm_is_overfull(cx->store))
+    if (t.n_groups == HF_TRANSACTION_GROUPS_MAX ||
+        hf_broker_realm_refuses(cx->store, HF_DATA_CLIENTS, (int64_t)group.len, &(int64_t){-1}))
         return HF_KAFKA_POLICY_VIOLATION;
     hf_transaction_add_group(cx, &t, group);
     hf_transaction_save(cx, &t);

@@ -130,8 +130,115 @@ START_TEST(groups_cannot_exceed_the_size_limit_without_end)
 }
 END_TEST
 
+#define LIMIT  100000u
+#define MARGIN (LIMIT / 8 + (256u << 10))
+#define JOIN   "_group-join %s '' '' client host type 0 10000 10000 range %s"
+
+static void raise_level(void)
+{
+    entry_begin();
+    hf_store_setting_put(fx.store, hf_slice_str("level"), hf_slice_str("8"));
+    entry_end();
+}
+
+static uint64_t realm_bytes(void)
+{
+    return hf_store_realm_size(fx.store, fx.realm).bytes;
+}
+
+static bool commit_large(unsigned partition)
+{
+    return strcmp(run("HF.GROUP COMMIT g t %u 1 METADATA %04000u", partition, 0u), "OK") == 0;
+}
+
+/* R847 */
+START_TEST(only_commits_that_grow_beyond_the_margin_are_refused)
+{
+    unsigned n = 0;
+
+    use_new_realm(1, LIMIT);
+    raise_level();
+    expect("OK", "HF.TOPIC CREATE t PARTITIONS 200");
+    while (commit_large(n))
+        n++;
+    expect_part("NOSPACE", "HF.GROUP COMMIT g t %u 1 METADATA %04000u", n, 0u);
+    expect("[28]", "_group-commit g '' '' -1 -1 t %u 1 -1 %04000u", n, 0u);
+    ck_assert(realm_bytes() <= LIMIT + MARGIN && realm_bytes() > LIMIT + MARGIN - 5000);
+    ck_assert(commit_large(0));
+    expect_part("[-2 ", JOIN, "h", "metadata");
+    expect("OK", "HF.GROUP COMMIT g t 0 2");
+    ck_assert(commit_large(n));
+}
+END_TEST
+
+START_TEST(offsets_of_the_previous_level_count_and_can_advance)
+{
+    uint64_t before;
+
+    use_new_realm(1, LIMIT);
+    expect("OK", "HF.TOPIC CREATE t PARTITIONS 300");
+    before = realm_bytes();
+    for (unsigned i = 0; i < 250; i++)
+        ck_assert(commit_large(i));
+    raise_level();
+    ck_assert(!commit_large(250) && commit_large(0));
+    expect_part("[81 ", JOIN, "h", "metadata");
+    expect("1", "HF.GROUP DELETE g");
+    ck_assert_uint_lt(realm_bytes(), before + 1000);
+    ck_assert(commit_large(250));
+}
+END_TEST
+
+START_TEST(a_tenant_that_records_have_overfilled_can_begin_to_consume)
+{
+    use_new_realm(1, 0);
+    raise_level();
+    expect("OK", "HF.TOPIC CREATE t PARTITIONS 10");
+    for (unsigned i = 0; i < 10 * 100; i++)
+        (void)run("HF.PRODUCE t PARTITION %u VALUE %01000u", i % 10, 0u);
+    use_new_realm(1, LIMIT);
+    raise_level();
+    ck_assert_uint_gt(hf_store_realm_size(fx.store, 1).broker_bytes, LIMIT + 2 * MARGIN);
+    expect_part("[-2 ", JOIN, "h", "metadata");
+    ck_assert(commit_large(0));
+}
+END_TEST
+
+/* R848 */
+START_TEST(a_segment_counts_with_its_file)
+{
+    fill(1, 3);
+    raise_level();
+    for (unsigned i = 0; i < 3; i++)
+        append("%01024u", i);
+    ck_assert_uint_eq(hf_store_realm_size(fx.store, 1).charged[HF_CHARGE_RECORDS] / HF_SEGMENT_FILE_BYTES, 3 + 1);
+    expect("3", "HF.TOPIC TRIM t 0 3");
+    ck_assert_uint_gt(hf_store_realm_size(fx.store, 1).charged[HF_CHARGE_RECORDS], 3 * (HF_SEGMENT_FILE_BYTES + 1024));
+    expect("4", "HF.TOPIC TRIM t 0 4");
+    expect("1", "HF.TOPIC DELETE t");
+    ck_assert_uint_eq(hf_store_realm_size(fx.store, 1).charged[HF_CHARGE_RECORDS], 0);
+}
+END_TEST
+
+START_TEST(trimmed_blocks_do_not_accumulate_in_a_file)
+{
+    use_new_realm(1, LIMIT);
+    raise_level();
+    set_cluster("topic-block-bytes", "1024");
+    expect("OK", "HF.TOPIC CREATE t");
+    for (unsigned i = 0; i < LIMIT / 2 / 1024; i++)
+        append("%01024u", i);
+    ck_assert_uint_gt(count_segments(), 1);
+}
+END_TEST
+
 void add_realm_tests(TCase *tc)
 {
+    tcase_add_test(tc, only_commits_that_grow_beyond_the_margin_are_refused);
+    tcase_add_test(tc, offsets_of_the_previous_level_count_and_can_advance);
+    tcase_add_test(tc, a_tenant_that_records_have_overfilled_can_begin_to_consume);
+    tcase_add_test(tc, a_segment_counts_with_its_file);
+    tcase_add_test(tc, trimmed_blocks_do_not_accumulate_in_a_file);
     tcase_add_test(tc, the_first_write_applies_all_restores_once);
     tcase_add_test(tc, segments_are_released_in_steps);
     tcase_add_test(tc, a_lost_segment_is_found_in_its_realm);
