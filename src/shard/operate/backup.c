@@ -85,7 +85,7 @@ struct backup {
     uint64_t read_index; /* what was committed when START came is at or before it; 0 = STALE */
     uint64_t point;      /* the id of a restore point, or 0 */
     struct hf_snapshot_request request;
-    struct hf_extract_spec tenant;     /* of request.part */
+    struct hf_extract_spec tenant;     /* of an export; request.part unless the client extracts it */
     struct hf_snapshot_reader *reader; /* from CONVERTING on */
     struct rdb_file *rdb;              /* likewise, with is_rdb */
     bool is_rdb, only_functions;
@@ -386,7 +386,7 @@ static void on_wait_timer(struct hf_timer *timer)
         }
         if (b->step == AT_POINT) {
             await_point(b);
-        } else if (b->step == PURGING && (b->request.part != NULL || !hf_state_has_dead_rows(o->state, b->purge_ms) ||
+        } else if (b->step == PURGING && (b->tenant.fill != NULL || !hf_state_has_dead_rows(o->state, b->purge_ms) ||
                                           now_ms - b->started_ms >= DEAD_ROWS_WAIT_MS)) {
             b->request.at_least = hf_state_applied_index(o->state);
             go_on(o, b);
