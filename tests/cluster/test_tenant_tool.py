@@ -163,6 +163,11 @@ def test_create_limit_list_and_drop():
         conn.call("CONFIG", "SET", "requirepass", "root")
         assert tool("tenant", "create", "safe", "-a", "root", "--password", "own", *at(node))[::2] == (0, "")
         assert len(run(node, "list", "--password", "root")) == 2
+        run(node, "export", "safe", "--out", f"{c.dir}/safe", "--password", "root")
+        for login_options in (), ("--user", "default"), ("-a", "root"), ("-a", "outdated"):
+            run(node, "import", "safe", f"{c.dir}/safe", "--yes", *login_options, "--password", "root")
+        run(node, "import", "new", f"{c.dir}/safe", "-a", "root", "--password", "its own")
+        assert node.conn().call("AUTH", "new", "its own") == "OK"
         conn.call("CONFIG", "SET", "requirepass", "")
 
 

@@ -73,6 +73,8 @@ int tenant_generate_password(char out[2 * TENANT_PASSWORD_BYTES + 1]);
 /* Generates c->password unless it is set. */
 int tenant_choose_password(struct tenant_call *c);
 bool tenant_accepts_password(const struct tenant_call *c);
+/* Reports whether the caller cannot log in without c->password, or does so with the same one. */
+bool tenant_password_is_callers(const struct tenant_call *c);
 /* Appends the addresses and the login: lines, or members of a JSON object. Warns if a client needs no login. */
 void tenant_put_login(const struct tenant_call *c, struct hf_buf *out);
 /* For a creation with an unknown outcome: reports a generated password, which would otherwise be lost. */

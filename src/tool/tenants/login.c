@@ -54,6 +54,22 @@ bool tenant_accepts_password(const struct tenant_call *c)
     return is_accepted;
 }
 
+bool tenant_password_is_callers(const struct tenant_call *c)
+{
+    struct hf_tool_request r = {0};
+    struct hf_tool other;
+    bool is_callers;
+
+    hf_tool_copy(&other, c->tool);
+    hf_tool_add(&r, WORDS(W("ACL"), W("WHOAMI")));
+    (void)hf_tool_send(&other, &r, HF_TOOL_IF_NOT_EXECUTED);
+    is_callers = r.replies[0] == NULL || hf_tool_is_error(r.replies[0], "NOAUTH") ||
+                 (other.password != NULL && strcmp(other.password, c->password) == 0);
+    hf_tool_request_free(&r);
+    hf_tool_disconnect(&other);
+    return is_callers;
+}
+
 static void warn_of_open_root(const struct hf_tool *tool)
 {
     redisContext *link = connect_as(tool, NULL, NULL);

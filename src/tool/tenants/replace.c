@@ -122,12 +122,8 @@ static int switch_realm(const struct replacement *r, uint64_t receipt)
     const struct tenant_call *c = r->c;
     const char *password = r->rules.len != 0 ? r->unknown_password : c->password;
     bool is_new = r->before.realm == 0;
-    const struct hf_slice words[] = {W("HF.TENANT"),
-                                     W("SWITCH"),
-                                     W(c->name),
-                                     NUMBER(r->before.realm),
-                                     NUMBER(r->realm),
-                                     NUMBER(receipt),
+    const struct hf_slice words[] = {W("HF.TENANT"),           W("SWITCH"),      W(c->name),
+                                     NUMBER(r->before.realm),  NUMBER(r->realm), NUMBER(receipt),
                                      W(is_new ? password : "")};
     struct tenant_state now;
     int code;

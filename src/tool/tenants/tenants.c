@@ -143,26 +143,35 @@ static const struct command {
     {"drop", "NAME [--yes]", 1, 1, YES, 0, tenant_drop},
 };
 
+static void log_in_with_password(struct tenant_call *c)
+{
+    if (c->password)
+        c->tool->password = c->password;
+    c->password = NULL;
+}
+
 static int run_command(struct tenant_call *c, const struct command *k)
 {
     int n = (c->name != NULL) + (c->import.from.archive != NULL);
     unsigned given = given_groups(c);
+    bool may_create = k->run == tenant_import || k->run == tenant_restore;
 
     if (n < k->n_min || n > k->n_max || (given & ~k->allowed) != 0 || (k->required & ~given) != 0 ||
         (c->import.other && c->import.is_root)) {
         fprintf(stderr, "usage: holdfast tenant %s %s (see --help)\n", k->name, k->usage);
         return HF_TOOL_USAGE;
     }
-    if (c->password && k->run != run_create && k->run != tenant_import && k->run != tenant_restore) {
-        c->tool->password = c->password;
-        c->password = NULL;
-    }
+    if (k->run != run_create && (!may_create || (c->tool->user && !c->tool->password && !c->tool->is_asking_password)))
+        log_in_with_password(c);
     if (c->password && !*c->password)
         return hf_tool_fail(HF_TOOL_USAGE, "the password must not be empty");
     if ((k->n_min != 0 && !hf_tool_check_tenant(c->name)) ||
         (c->import.other && !hf_tool_check_tenant(c->import.other)) || hf_moment_check(&c->import.from) != HF_TOOL_OK ||
         !hf_tool_default_server(c->tool))
         return HF_TOOL_USAGE;
+    /* Release 0.5.0 always took it as the caller's here, and scripts may rely on that. */
+    if (c->password && may_create && tenant_password_is_callers(c))
+        log_in_with_password(c);
     return k->run(c);
 }
 
