@@ -274,11 +274,11 @@ void expiry_note_settled(struct hf_store *s, const struct row *r)
 
 void expiry_settling(struct hf_store *s)
 {
-    for (struct due_index *x = &s->due_keys; x; x = x->lane)
-        forget_ahead(x);
-    for (struct due_index *x = &s->due_items; x; x = x->lane)
-        forget_ahead(x);
-    forget_ahead(&s->due_lease_keys);
+    struct due_index *all[] = {&s->due_keys, &s->due_items, &s->due_lease_keys};
+
+    for (unsigned i = 0; i < 3; i++)
+        for (struct due_index *x = all[i]; x; x = x->lane)
+            forget_ahead(x);
 }
 
 static void reset(struct due_index *x)
