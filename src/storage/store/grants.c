@@ -92,16 +92,6 @@ bool grants_have_room(const struct grants *t, uint64_t realm, uint32_t root_max)
     return realm != 0 ? t->n - t->root.n < HF_REALMS_GRANTS_MAX : t->root.n < root_max;
 }
 
-static size_t end_counter(uint64_t realm)
-{
-    return realm != 0 ? 1 + realm % (GRANT_END_COUNTERS - 1) : 0;
-}
-
-uint64_t grants_ends(const struct grants *t, uint64_t realm)
-{
-    return t->n_ends[end_counter(realm)];
-}
-
 /* The sessions of nodes have a higher bit, and random ones below it. */
 static bool is_in_realm(uint64_t id)
 {
@@ -196,7 +186,6 @@ void grants_end(struct grants *t, struct grant *g)
 {
     HF_ASSERT(!g->is_ended);
     hf_heap_remove(&t->due, &by_expiry, g);
-    t->n_ends[end_counter(g->owner->realm)]++;
     g->owner->n_live--;
     set_ended(t, g, true);
 }

@@ -15,8 +15,6 @@
 #define STORE_SESSION_SEED 0x73657373696f6e73ull
 #define STORE_RESULT_SEED  0x726573756c7473ull
 
-#define GRANT_END_COUNTERS 64u
-
 /* What the root or one realm has in a table of grants. That of a realm exists only while it is not empty. */
 struct grant_owner {
     struct hf_table_link link;
@@ -57,8 +55,7 @@ struct grants {
     struct hf_heap due;     /* live grants by (expiry, id) */
     struct hf_heap ended;   /* the owners' heaps of ended grants */
     struct grant_vec dirty;
-    uint64_t n_ends[GRANT_END_COUNTERS]; /* see grants_ends */
-    uint64_t *removed;                   /* ids to delete from the database */
+    uint64_t *removed; /* ids to delete from the database */
     uint32_t n_removed, removed_cap;
     uint64_t digest[2]; /* sum of the terms */
 };
@@ -139,8 +136,6 @@ const struct grant_owner *grants_owner(const struct grants *t, uint64_t realm);
 struct grant_owner *grants_hold_owner(struct grants *t, uint64_t realm);
 void grants_release_owner(struct grants *t, struct grant_owner *owner);
 bool grants_have_room(const struct grants *t, uint64_t realm, uint32_t root_max);
-/* A number that changes whenever a grant of this realm ends. Realms share counters, but the root has its own. */
-uint64_t grants_ends(const struct grants *t, uint64_t realm);
 /* Inserts a live grant with a new id and marks it as changed. The caller then sets its digest. */
 void grants_insert(struct grants *t, struct grant *g, uint64_t realm);
 /* Changes the ttl and expiry of a live grant. */

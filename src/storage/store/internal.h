@@ -442,9 +442,10 @@ static inline bool store_may_read(struct hf_store *s)
     return !s->pauses || pauses_allow(s);
 }
 /* What a read can depend on, besides the hash of a key and the number of a lease. */
-#define NOTED_ROOT           UINT64_MAX /* all its keys, which FLUSHALL deletes at once */
-#define NOTED_SUBSCRIBERS    (UINT64_MAX - 1)
-#define NOTED_KEYS_OF(realm) (UINT64_MAX - 2 - (realm))
+#define NOTED_ROOT             UINT64_MAX /* all its keys, which FLUSHALL deletes at once */
+#define NOTED_SUBSCRIBERS      (UINT64_MAX - 1)
+#define NOTED_KEYS_OF(realm)   (UINT64_MAX - 2 - (realm))
+#define NOTED_LEASES_OF(realm) (UINT64_C(1) << 63 | (realm))
 /* These three require notes. `expires` is the expiry column of the key, or 0 if it is absent. */
 void pauses_note_id(struct hf_store *s, uint64_t id);
 void pauses_note(struct hf_store *s, uint64_t hash, int64_t expires);

@@ -142,8 +142,10 @@ void leases_advance(struct hf_store *s, int64_t now_ms)
 {
     const struct grant *g;
 
-    while ((g = grants_end_due(&s->leases.t, now_ms)))
+    while ((g = grants_end_due(&s->leases.t, now_ms))) {
+        pauses_touch_id(s, NOTED_LEASES_OF(g->owner->realm));
         report(s, g->id, false);
+    }
 }
 
 /* ---- the database -------------------------------------------------------------------------------- */
@@ -291,6 +293,7 @@ bool hf_store_lease_end(struct hf_store *s, uint64_t id)
     grants_renew(&s->leases.t, &l->g, l->g.ttl_ms, s->meta.log_time_ms);
     compute_digest(&s->leases, l);
     grants_end(&s->leases.t, &l->g);
+    pauses_touch_id(s, NOTED_LEASES_OF(l->g.owner->realm));
     return true;
 }
 

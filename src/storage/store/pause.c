@@ -153,8 +153,7 @@ struct scan {
     uint8_t prefix[REALM_PREFIX_BYTES]; /* as in struct realms */
     uint64_t next;                      /* all earlier positions have been visited */
     int64_t time_ms;
-    uint64_t n_ended; /* the count of ended leases at the start */
-    bool is_lost;     /* more has changed than can be recorded */
+    bool is_lost; /* more has changed than can be recorded */
     struct hf_buf keys;
     struct touched *at;
     uint32_t n, cap, n_shown;
@@ -205,7 +204,7 @@ struct scan *scan_begin(struct hf_store *s, uint64_t next)
     memcpy(scan->prefix, s->realms.prefix, sizeof scan->prefix);
     scan->next = next;
     scan->time_ms = s->meta.log_time_ms;
-    scan->n_ended = grants_ends(&s->leases.t, s->realms.entered);
+    pauses_note_id(s, NOTED_LEASES_OF(s->realms.entered));
     s->pauses->notes->scan = scan;
     return scan;
 }
@@ -347,7 +346,7 @@ bool hf_store_resume(struct hf_store *s, struct hf_pauses *p)
 
     (void)hf_store_enter(s, p->notes->realm);
     hf_store_select(s, p->database);
-    if (scan && (scan->is_lost || grants_ends(&s->leases.t, s->realms.entered) != scan->n_ended))
+    if (scan && scan->is_lost)
         holds = false;
     if (p->notes->realm != 0 && realms_head(&s->realms)->state != p->notes->state)
         holds = false;

@@ -116,7 +116,7 @@ static void begin_busy_accounts(unsigned n)
     open_world(true);
     for (unsigned i = 0; i < 10 * n; i++)
         give_read(1 + i % n, &endless);
-    RUN_UNTIL(w.reads[n - 1].n_starts != 0);
+    RUN_UNTIL(w.reads[0].n_starts != 0 && w.reads[n - 1].n_starts != 0);
 }
 
 START_TEST(test_r840_a_short_read_waits_for_no_very_long_one)

@@ -714,6 +714,40 @@ START_TEST(r843_a_paused_read_of_many_keys_depends_only_on_its_realm)
 }
 END_TEST
 
+static uint64_t leased_realm;
+
+static bool end_lease(struct hf_pauses *p)
+{
+    hf_store_pause(s, p);
+    begin_in(leased_realm, 1);
+    (void)hf_store_lease_end(s, 9);
+    finish();
+    return hf_store_resume(s, p);
+}
+
+START_TEST(a_paused_scan_depends_only_on_the_leases_of_its_realm)
+{
+    struct hf_pauses pauses = {.may_go_on = end_lease};
+    uint64_t n = 0;
+
+    leased_realm = ONE + 63 * (uint64_t)_i; /* equal in a small table */
+    begin_in(ROOT, 1);
+    hf_store_realm_put(s, &(struct hf_realm){.id = leased_realm, .state = HF_REALM_LIVE});
+    finish();
+    fill(ONE, 10, "v", 0);
+    begin_in(leased_realm, 1);
+    ck_assert(hf_store_lease_put(s, &(struct hf_lease){9, 50, 50}));
+    hf_store_put(s, S("leased"),
+                 &(struct hf_row){.type = HF_TYPE_STRING, .version = 1, .lease = HF_LEASE_IN_REALM | 9});
+    finish();
+    enter(ONE);
+    hf_store_begin_pauses(s, &pauses, true);
+    (void)hf_store_scan(s, 0, UINT64_MAX, count_key, &n);
+    ck_assert_int_eq(pauses.is_over, leased_realm == ONE);
+    hf_store_end_pauses(s, &pauses);
+}
+END_TEST
+
 static uint64_t n_scanned;
 
 static bool see_number_once(void *data, struct hf_slice key, const struct hf_row *row)
@@ -981,6 +1015,7 @@ Suite *suite_realms(void)
     tcase_add_loop_test(tc, keys_with_one_tag_stay_distinct, 0, 2);
     tcase_add_loop_test(tc, a_paused_scan_depends_only_on_its_realm, 0, NOTHING);
     tcase_add_loop_test(tc, r843_a_paused_read_of_many_keys_depends_only_on_its_realm, 0, NOTHING);
+    tcase_add_loop_test(tc, a_paused_scan_depends_only_on_the_leases_of_its_realm, 0, 2);
     tcase_add_test(tc, a_paused_scan_returns_each_deleted_key_once);
     tcase_add_test(tc, scripts_are_private_and_survive_a_flush);
     tcase_add_test(tc, samples_stay_in_their_realm);
