@@ -6,14 +6,14 @@ import concurrent.futures
 import certificates
 from browser import Page, code_of
 from clusters import ShimCluster
-from harness import Cluster, free_ports, run_tests, wait_for
+from harness import Cluster, Conn, free_ports, run_tests, wait_for
 from hrana_wire import Refused as SqlRefused
 from hrana_wire import Stream
 from kafka_clients import Login, Refused
 from relay import Relay, Relays
 from replies import connect_as, error_of, outcome, outcomes
 from shards import Sharded
-from tenants import create, password_of
+from tenants import create, name_in, password_of
 
 ALL = ("on", "~*", "+@all")
 IN_DOUBT = "LOADING This node cannot verify the login"
@@ -130,6 +130,19 @@ def test_r861_a_shard_that_lags_behind_shard_0():
         before = first.counter("proxy_served_total")
         assert all(reply.startswith("WRONGPASS") for reply in outcomes(node.conn(), *[("AUTH", "known", "no")] * 500))
         assert first.counter("proxy_served_total") - before < 50
+
+        name = name_in(c, 0)
+        create(first, name)
+        tenant, special = connect_as(node, name, password_of(name)), Conn(node.cluster_port)
+        for conn in tenant, special:
+            tenant.call("INCR", "n")
+            before = first.counter("proxy_served_total")
+
+            def has_asked():
+                assert by_redis(conn, "AUTH", "known", "wrong") == "wrong"
+                return first.counter("proxy_served_total") > before
+            wait_for("a query to shard 0", has_asked)
+        assert tenant.call("GET", "n") == b"2" and first.call("DBSIZE") == 0
 
         relay.refuses = True
         relay.cut()

@@ -155,10 +155,15 @@ static void evict(struct hf_login *l, const char *message)
     l->on_excess(l);
 }
 
-/* The connection with the lowest value is closed first. */
-static uint64_t value_of(struct hf_login *l)
+/* The one with the lowest value is closed first. The value is copied, because I/O threads can change it. */
+struct candidate {
+    struct hf_login *login;
+    uint64_t value;
+};
+
+static struct candidate rate(struct hf_login *l)
 {
-    return (uint64_t)l->use_of(l) << 56 | l->client->last_command_ms;
+    return (struct candidate){l, (uint64_t)l->use_of(l) << 56 | l->client->last_command_ms};
 }
 
 /* R860. The accounts must differ by two, or two equal ones would close each other's connections in turn. The closed
@@ -166,7 +171,7 @@ static uint64_t value_of(struct hf_login *l)
 static bool take_place(struct hf_login *l)
 {
     struct hf_clients *clients = l->clients;
-    struct hf_login *idlest = NULL;
+    struct candidate idlest = {NULL, UINT64_MAX};
     uint64_t top;
 
     if (!is_shared(clients) || hf_login_is_needed(l) ||
@@ -174,11 +179,11 @@ static bool take_place(struct hf_login *l)
         return false;
     top = hf_tally_top(&clients->holders);
     HF_LIST_EACH (struct hf_login, other, &clients->places[HF_PLACE_POOL], in_place)
-        if (other->account == top && (idlest == NULL || value_of(other) < value_of(idlest)))
-            idlest = other;
-    HF_ASSERT(idlest != NULL);
-    evict(idlest, "client closed: maxclients is reached, and its tenant or user has the most connections");
-    set_reserved(idlest, true);
+        if (other->account == top && rate(other).value < idlest.value)
+            idlest = rate(other);
+    HF_ASSERT(idlest.login != NULL);
+    evict(idlest.login, "client closed: maxclients is reached, and its tenant or user has the most connections");
+    set_reserved(idlest.login, true);
     join_pool(l);
     return true;
 }
@@ -199,7 +204,7 @@ static bool is_above_limits(const struct hf_login *l)
 
 static int compare_values(const void *a, const void *b)
 {
-    uint64_t x = value_of(*(struct hf_login *const *)a), y = value_of(*(struct hf_login *const *)b);
+    uint64_t x = ((const struct candidate *)a)->value, y = ((const struct candidate *)b)->value;
 
     return (x > y) - (x < y);
 }
@@ -207,21 +212,21 @@ static int compare_values(const void *a, const void *b)
 /* Enforces lowered limits. Those of users come first, because what they close also counts for their tenants. */
 static void close_excess(struct hf_clients *clients)
 {
-    struct hf_login **all = hf_calloc(clients->n_open, sizeof(struct hf_login *));
+    struct candidate *all = hf_calloc(clients->n_open, sizeof *all);
     size_t n = 0;
 
     for (unsigned place = 0; place < HF_PLACES; place++)
         HF_LIST_EACH (struct hf_login, l, &clients->places[place], in_place)
             if (l->is_counted && is_above_limits(l))
-                all[n++] = l;
-    qsort((void *)all, n, sizeof(struct hf_login *), compare_values);
+                all[n++] = rate(l);
+    qsort(all, n, sizeof *all, compare_values);
     for (size_t i = 0; i < n; i++)
-        if (is_above_user(all[i]))
-            evict(all[i], "client closed: the max-connections of its user was lowered");
+        if (is_above_user(all[i].login))
+            evict(all[i].login, "client closed: the max-connections of its user was lowered");
     for (size_t i = 0; i < n; i++)
-        if (all[i]->is_counted && is_above_limits(all[i]))
-            evict(all[i], "client closed: the max-connections of its tenant was lowered");
-    hf_free((void *)all);
+        if (all[i].login->is_counted && is_above_limits(all[i].login))
+            evict(all[i].login, "client closed: the max-connections of its tenant was lowered");
+    hf_free(all);
 }
 
 void client_check_place(struct hf_login *l, uint64_t now_ms)
