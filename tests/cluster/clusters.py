@@ -4,7 +4,7 @@ import json
 import os
 import subprocess
 
-from harness import CLEAN, HOLDFASTD, PATIENCE, Cluster, Node, free_ports, wait_for
+from harness import CLEAN, HAS_LEAK_SANITIZER, HOLDFASTD, PATIENCE, Cluster, Node, Skip, free_ports, wait_for
 from relay import Relays
 
 SHIM = os.environ.get("HF_DISK_SHIM", os.path.join(os.path.dirname(os.path.abspath(HOLDFASTD)),
@@ -92,3 +92,10 @@ def cluster_with_relays(*extra):
     c.sentinel_ports = add_sentinel_ports(c.nodes)
     with Relays(c) as relays, c:
         yield c, relays.isolate
+
+
+def cap(node, mib):
+    """Limits the memory of a node that has not started yet."""
+    if HAS_LEAK_SANITIZER:
+        raise Skip("a sanitizer does not run under RLIMIT_DATA")
+    node.command = lambda *extra: ["prlimit", "--core=0", f"--data={mib * MIB}", *type(node).command(node, *extra)]

@@ -4,19 +4,14 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_budget.py [part of a test's na
 import contextlib
 
 import kafka_wire
-from harness import HAS_LEAK_SANITIZER, PATIENCE, Cluster, ReplyError, Skip, only_in_full, run_tests, wait_for
+from clusters import cap
+from harness import PATIENCE, Cluster, ReplyError, only_in_full, run_tests, wait_for
 from replies import pipeline
 from shards import Sharded
 
 MIB = 1 << 20
 BITMAPS = "for i = 1, ARGV[2] do redis.pcall('SETBIT', ARGV[1] .. i, 500000, 1) end return 1"  # of 61 KiB each
 MESSAGE_TOO_LARGE = 10
-
-
-def cap(node, mib):
-    if HAS_LEAK_SANITIZER:
-        raise Skip("a sanitizer does not run under RLIMIT_DATA")
-    node.command = lambda *extra: ["prlimit", "--core=0", f"--data={mib * MIB}", *type(node).command(node, *extra)]
 
 
 @contextlib.contextmanager

@@ -149,7 +149,7 @@ LAYERS = {
 INDEPENDENT = [{"raft", "storage"}, {"server", "extension"}]
 # Other folders may include <folder>/<folder>.h, and these headers:
 PUBLIC = {
-    "value": "read reply",
+    "value": "claim read reply",
     "placement": "fork spares step",
     "entry": "attempt level senders",
     "map": "breakage invariants ownership recovery slots space",

@@ -229,7 +229,7 @@ static void build_random_value(struct hf_reply *r, struct hf_prng *rng, unsigned
 
 static void check_reply(struct hf_prng *rng)
 {
-    struct hf_reply r = {{NULL, 0, 0}, false};
+    struct hf_reply r = {0};
     struct hf_buf once = {NULL, 0, 0}, twice = {NULL, 0, 0};
     uint8_t *copy;
 

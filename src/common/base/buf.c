@@ -8,6 +8,8 @@
 #include <stdio.h>
 
 #define BUF_CAP_MIN 64
+/* A larger buffer grows by a quarter. The kernel moves it without a copy, and its unused part counts in RLIMIT_DATA. */
+#define DOUBLED_BYTES_MAX (32u << 20)
 
 int hf_slice_cmp(struct hf_slice a, struct hf_slice b)
 {
@@ -51,8 +53,10 @@ void hf_buf_grow(struct hf_buf *b, size_t n)
 
     HF_ASSERT(b->len <= b->cap);
     HF_ASSERT(n <= SIZE_MAX / 4 - b->len);
-    while (cap - b->len < n)
+    while (cap - b->len < n && cap < DOUBLED_BYTES_MAX)
         cap *= 2;
+    if (cap - b->len < n)
+        cap = cap + cap / 4 - b->len < n ? b->len + n + b->len / 64 + n / 64 : cap + cap / 4;
     b->data = b->data != NULL ? hf_realloc(b->data, cap) : hf_malloc(cap);
     b->cap = cap;
 }

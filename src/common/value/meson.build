@@ -1,2 +1,2 @@
-value_lib = static_library('hf_value', files('reply.c'), include_directories: inc, dependencies: [base_dep])
+value_lib = static_library('hf_value', files('claim.c', 'reply.c'), include_directories: inc, dependencies: [base_dep])
 value_dep = declare_dependency(link_with: value_lib, include_directories: inc, dependencies: [base_dep])

@@ -4,15 +4,72 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "value/claim.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
-#define DEPTH_MAX 32
+#define DEPTH_MAX         32
+#define DOUBLED_BYTES_MAX (4u << 20) /* a larger buffer with a claim grows by a quarter */
+
+bool hf_reply_expect(struct hf_reply *r, size_t bytes)
+{
+    if (r->claim != NULL && !hf_claim_take(r->claim, bytes))
+        return false;
+    r->claimed_bytes += r->claim != NULL ? bytes : 0;
+    return true;
+}
+
+/* Reserves the memory for n more bytes, and then allocates it. If the pool is short, it takes little more than that.
+ * With is_needed, a refusal ends the reply. */
+static bool grow(struct hf_reply *r, size_t n, bool is_needed)
+{
+    size_t len = r->buf.len + n, least = len + len / 64, cap = r->buf.cap;
+
+    if (r->claim == NULL || len <= HF_CLAIM_FREE_BYTES) {
+        hf_buf_grow(&r->buf, n);
+        return true;
+    }
+    cap += cap < DOUBLED_BYTES_MAX ? cap : cap / 4;
+    cap = cap > least ? cap : least;
+    if (cap > r->claimed_bytes && hf_claim_try(r->claim, cap - r->claimed_bytes)) {
+        r->claimed_bytes = cap;
+    } else if (cap > r->claimed_bytes) {
+        cap = least;
+        if (!is_needed || (len > r->claim->start + HF_CLAIM_FREE_BYTES && cap > r->claimed_bytes &&
+                           !hf_reply_expect(r, cap - r->claimed_bytes)))
+            return false;
+    }
+    r->buf.data = hf_realloc(r->buf.data, cap);
+    r->buf.cap = cap;
+    return true;
+}
+
+static bool has_room(struct hf_reply *r, size_t n)
+{
+    return __builtin_expect(n <= r->buf.cap - r->buf.len, 1) || grow(r, n, true);
+}
+
+void hf_reply_prepare(struct hf_reply *r, size_t n)
+{
+    if (!r->discard && n > r->buf.cap - r->buf.len)
+        (void)grow(r, n, false);
+}
 
 static void put_tag(struct hf_reply *r, enum hf_reply_tag tag)
 {
     hf_buf_put_u8(&r->buf, (uint8_t)tag);
+}
+
+static inline uint8_t *put_head(struct hf_reply *r, enum hf_reply_tag tag, size_t n)
+{
+    uint8_t *out;
+
+    HF_ASSERT(n <= UINT32_MAX);
+    out = hf_buf_append(&r->buf, 5 + n);
+    out[0] = (uint8_t)tag;
+    hf_store_u32(out + 1, (uint32_t)n);
+    return out + 5;
 }
 
 static void put_text(struct hf_reply *r, enum hf_reply_tag tag, const void *ptr, size_t n)
@@ -21,13 +78,20 @@ static void put_text(struct hf_reply *r, enum hf_reply_tag tag, const void *ptr,
 
     if (r->discard)
         return;
-    HF_ASSERT(n <= UINT32_MAX);
-    out = hf_buf_reserve(&r->buf, 5 + n);
-    out[0] = (uint8_t)tag;
-    hf_store_u32(out + 1, (uint32_t)n);
+    /* Errors stay complete, because they are examined even in a refused reply. */
+    if (!has_room(r, 5 + n) && (tag == HF_REPLY_BULK || tag == HF_REPLY_VERBATIM))
+        n = 0;
+    out = put_head(r, tag, n);
     if (n != 0)
-        memcpy(out + 5, ptr, n);
-    r->buf.len += 5 + n;
+        memcpy(out, ptr, n);
+}
+
+uint8_t *hf_reply_bulk_space(struct hf_reply *r, size_t n)
+{
+    if (!r->discard && has_room(r, 5 + n))
+        return put_head(r, HF_REPLY_BULK, n);
+    hf_reply_null(r);
+    return NULL;
 }
 
 /* Status and error are one line on the wire: what would end the line early becomes a space. */
@@ -185,8 +249,30 @@ void hf_reply_end(struct hf_reply *r, size_t mark, uint32_t n)
     hf_store_u32(r->buf.data + mark, n);
 }
 
+void hf_reply_move(struct hf_reply *r, struct hf_reply *from)
+{
+    size_t len = from->buf.len;
+    bool is_taken_over = len > HF_BUF_LARGE_BYTES && len > r->buf.len;
+
+    if (is_taken_over && r->claim != NULL && from->claim == r->claim) {
+        r->claimed_bytes += from->claimed_bytes;
+        from->claimed_bytes = 0;
+        hf_buf_move(&r->buf, &from->buf);
+    } else if (!r->discard && (is_taken_over ? hf_reply_expect(r, from->buf.cap) : has_room(r, len))) {
+        hf_buf_move(&r->buf, &from->buf);
+    } else {
+        hf_reply_null(r);
+    }
+    hf_reply_free(from);
+}
+
 void hf_reply_free(struct hf_reply *r)
 {
+    if (r->claimed_bytes != 0) {
+        if (r->claim != NULL)
+            hf_claim_give_back(r->claim, r->claimed_bytes);
+        r->claimed_bytes = 0;
+    }
     hf_buf_free(&r->buf);
 }
 

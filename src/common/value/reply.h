@@ -43,10 +43,16 @@ enum hf_reply_tag {
 };
 
 /* A reply under construction; zero it before use. If `discard` is set, the functions below do nothing. A node sets it
- * when it applies an entry whose client is connected elsewhere. */
+ * when it applies an entry whose client is connected elsewhere.
+ *
+ * With a claim (claim.h), the buffer grows only by what the node's pool grants. After a refusal, strings may be left
+ * empty, and the owner of the claim discards the reply. That differs between nodes, so code that applies an entry must
+ * clear `claim` while it builds a reply that decides anything. */
 struct hf_reply {
     struct hf_buf buf;
     bool discard;
+    struct hf_claim *claim;
+    size_t claimed_bytes; /* its part of the claim, which hf_reply_free gives back */
 };
 
 void hf_reply_status(struct hf_reply *r, const char *text);
@@ -56,6 +62,8 @@ void hf_reply_error(struct hf_reply *r, const char *text);
 void hf_reply_errorf(struct hf_reply *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void hf_reply_int(struct hf_reply *r, int64_t v);
 void hf_reply_bulk(struct hf_reply *r, struct hf_slice s);
+/* Appends a string, and returns the place for its n bytes, or NULL if they are not wanted. */
+uint8_t *hf_reply_bulk_space(struct hf_reply *r, size_t n);
 void hf_reply_bulk_str(struct hf_reply *r, const char *s);
 void hf_reply_null(struct hf_reply *r);
 void hf_reply_null_array(struct hf_reply *r);
@@ -71,6 +79,12 @@ void hf_reply_row(struct hf_reply *r);
 /* For a container whose size is not known in advance: begin returns a mark, and end stores n there. */
 size_t hf_reply_begin(struct hf_reply *r, enum hf_reply_tag tag);
 void hf_reply_end(struct hf_reply *r, size_t mark, uint32_t n);
+/* Appends the values of `from` and frees it. A large one is not copied. */
+void hf_reply_move(struct hf_reply *r, struct hf_reply *from);
+/* Makes room for about n more bytes, if the claim allows it. */
+void hf_reply_prepare(struct hf_reply *r, size_t n);
+/* Reserves memory that the reply needs outside its buffer. Returns false if it is refused. */
+bool hf_reply_expect(struct hf_reply *r, size_t bytes);
 void hf_reply_free(struct hf_reply *r);
 
 /* Error texts shared by several handlers or folders, identical to those of Redis where it has them. */

@@ -5,6 +5,7 @@
 #include "client/internal.h"
 
 #include "base/log.h"
+#include "value/claim.h"
 
 #include <inttypes.h>
 
@@ -22,6 +23,7 @@ static void set_bytes(struct hf_account *a, size_t bytes)
 {
     a->clients->pool.bytes += bytes - a->bytes;
     a->bytes = bytes;
+    hf_reply_pool_set_queued(a->clients->config.reply_pool, a->clients->pool.bytes);
 }
 
 void hf_account_measure(struct hf_account *a)

@@ -50,13 +50,14 @@ enum hf_login_place { HF_PLACE_NONE, HF_PLACE_POOL, HF_PLACE_TRIAL, HF_PLACE_RES
 
 struct hf_clients_config {
     uint32_t clients_max;
-    uint32_t spare_descriptors; /* for connections on trial, besides twice HF_CLIENTS_RESERVED */
-    uint64_t memory_bytes_max;  /* of all accounts; 0 = no limit */
-    bool is_held;               /* clients may connect, but fronts must not run their commands yet */
-    bool is_unconfirmed;        /* no leader has reported yet whether clients need a password */
-    bool is_certificate_login;  /* the common name of a client's certificate logs it in as that user */
-    const char *refusal;        /* static error text for all commands except INFO and similar ones; NULL = none */
-    struct hf_rights *rights;   /* borrowed. NULL: the only user is `default`, which may do everything */
+    uint32_t spare_descriptors;       /* for connections on trial, besides twice HF_CLIENTS_RESERVED */
+    uint64_t memory_bytes_max;        /* of all accounts; 0 = no limit */
+    struct hf_reply_pool *reply_pool; /* is told their total; may be NULL */
+    bool is_held;                     /* clients may connect, but fronts must not run their commands yet */
+    bool is_unconfirmed;              /* no leader has reported yet whether clients need a password */
+    bool is_certificate_login;        /* the common name of a client's certificate logs it in as that user */
+    const char *refusal;              /* static error text for all commands except INFO and similar ones; NULL = none */
+    struct hf_rights *rights;         /* borrowed. NULL: the only user is `default`, which may do everything */
     struct hf_certificates *certificates; /* borrowed; needed for ports with TLS */
     struct hf_io *io;                     /* borrowed; the I/O threads, or NULL */
     /* Set by a front with a login by challenge. Other fronts call it with the words of an ACL SETUSER that has

@@ -285,7 +285,7 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
 static void run_local(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
     enum hf_client_reply_mode before = c->client.reply_mode;
-    struct hf_reply reply = {{NULL, 0, 0}, false};
+    struct hf_reply reply = {0};
     enum hf_outcome outcome = hf_net_conn_run_local(c, command, args, &reply);
     bool is_muted = false;
 
@@ -336,7 +336,7 @@ static void answer(struct hf_net_conn *c, struct hf_reply *reply)
 static void submit_inner(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
     enum hf_read_level level = HF_READ_LINEARIZABLE;
-    struct hf_reply error = {{NULL, 0, 0}, false};
+    struct hf_reply error = {0};
     const struct hf_command *inner = NULL;
     struct hf_args words = *args;
     uint64_t bound_ms = 0;
@@ -356,7 +356,7 @@ static void submit_inner(struct hf_net_conn *c, const struct hf_command *command
  * is queued. */
 static void run_import(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
-    struct hf_reply reply = {{NULL, 0, 0}, false};
+    struct hf_reply reply = {0};
     const struct hf_command *row;
     struct hf_args words;
 
@@ -379,7 +379,7 @@ static void run_import(struct hf_net_conn *c, const struct hf_command *command, 
 
 static void run_special(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
-    struct hf_reply reply = {{NULL, 0, 0}, false};
+    struct hf_reply reply = {0};
     bool is_muted = take_mute(&c->client);
 
     if (!hf_net_multi_run(c, command, args, is_muted, &reply))
@@ -389,7 +389,7 @@ static void run_special(struct hf_net_conn *c, const struct hf_command *command,
 
 static void run_sync(struct hf_net_conn *c)
 {
-    struct hf_reply error = {{NULL, 0, 0}, false};
+    struct hf_reply error = {0};
 
     hf_net_sync_start(c, &error);
     answer(c, &error);
@@ -489,7 +489,7 @@ static bool needs_permission(const struct hf_net_conn *c, const struct hf_comman
 static bool run_command(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
     struct hf_net *net = c->net;
-    struct hf_reply reply = {{NULL, 0, 0}, false};
+    struct hf_reply reply = {0};
     const char *refusal;
     bool is_sent_away;
 
@@ -596,7 +596,7 @@ static bool run_command(struct hf_net_conn *c, const struct hf_command *command,
 static void refuse_input(struct hf_net_conn *c, enum hf_net_input_kind kind, const char *error)
 {
     struct hf_net *net = c->net;
-    struct hf_reply reply = {{NULL, 0, 0}, false};
+    struct hf_reply reply = {0};
 
     if (kind != HF_NET_INPUT_TLS) {
         HF_LOG_DEBUG("net", "protocol error", "client=%" PRIu64 " addr=%s error=\"%s\"", c->client.id, c->client.addr,

@@ -81,7 +81,7 @@
 #define HF_NET_PART_BYTES   (256u << 10)
 #define HF_NET_PARTS_A_TURN 4u /* parts per loop turn; the next turn may be a millisecond away */
 
-#define HF_NET_OVERSIZE_KINDS 16u
+#define HF_NET_OVERSIZE_KINDS 17u
 
 /* The watched keys and queued commands of a transaction (multi.c). */
 struct hf_net_txn;

@@ -328,7 +328,7 @@ static struct hf_slice reason_of(struct hf_slice flat)
 
 void hf_net_multi_refused(struct hf_net_conn *c, const struct hf_command *row, struct hf_reply *error)
 {
-    struct hf_reply whole = {{NULL, 0, 0}, false};
+    struct hf_reply whole = {0};
     struct hf_slice reason;
 
     if (row == NULL || row->special != HF_SPECIAL_EXEC) {
@@ -585,7 +585,7 @@ static void run_queued_local(struct hf_net_conn *c, const struct hf_net_txn *txn
     if (q->command->special == HF_SPECIAL_UNWATCH) {
         hf_reply_ok(out);
     } else {
-        struct hf_reply reply = {{NULL, 0, 0}, false};
+        struct hf_reply reply = {0};
 
         if (hf_login_may_run(&c->login, q->command, &args, &reply))
             hf_net_conn_run_local(c, q->command, &args, &reply);
@@ -747,7 +747,7 @@ static void renumber(const struct hf_net_txn *txn, struct hf_reply *reply)
 static bool exec_answered(struct hf_net_conn *c, struct hf_net_request *request)
 {
     struct hf_net_txn *txn = request->txn;
-    struct hf_reply answer = request->req.reply, whole = {{NULL, 0, 0}, false};
+    struct hf_reply answer = request->req.reply, whole = {0};
     struct hf_reader in = hf_reader(hf_buf_slice(&answer.buf));
 
     if (txn->n_local != 0) /* not for an earlier EXEC */

@@ -28,6 +28,7 @@ static const struct kind {
     {"ERR the transaction is too large", "max-args"},
     {"EXECABORT Transaction discarded because it is larger", "max-args,client-query-buffer-limit"},
     {"ERR the reply is longer than", "client-output-buffer-limit"},
+    {HF_ERR_NO_ROOM, "maxmemory-clients"},
     {"UNKNOWN outcome: the reply is too large", "client-query-buffer-limit"},
     {"ERR string exceeds maximum allowed size", FIXED},
     {"ERR key is longer than", FIXED},

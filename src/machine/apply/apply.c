@@ -21,6 +21,9 @@
 void hf_apply_result_free(struct hf_apply_result *r)
 {
     hf_reply_free(&r->replies);
+    for (size_t at = 0; at < r->claims.len; at += sizeof(struct hf_claim))
+        hf_claim_release((void *)(r->claims.data + at));
+    hf_buf_free(&r->claims);
     hf_free(r->end);
     r->end = NULL;
     r->n = r->cap = 0;
@@ -74,24 +77,39 @@ static int check_ops(struct hf_entry_reader reader, const struct hf_log_entry *e
     return 0;
 }
 
-/* The reply that begins at `start` is the last so far. What is kept for others (HF.ONCE) is not touched by this. The
- * first very large reply, such as a script's, does not count: *exempt is its size. */
-static void bound_reply(struct hf_apply_result *result, uint64_t budget_bytes, size_t start, size_t *exempt)
+/* Frees the spare room that a reply without a claim has left, so that no later command is charged for it. */
+static void trim(struct hf_reply *out)
 {
-    uint64_t max = result->bytes_max ? result->bytes_max : HF_APPLY_REPLY_BYTES_MAX;
-    struct hf_buf *buf = &result->replies.buf;
+    size_t cap = out->buf.len + out->buf.len / 64;
 
-    if (budget_bytes != 0 && budget_bytes / 2 < max && max > HF_NEST_REPLY_BYTES_MAX)
-        max = budget_bytes / 2 > HF_NEST_REPLY_BYTES_MAX ? budget_bytes / 2 : HF_NEST_REPLY_BYTES_MAX;
-    if (*exempt == 0 && buf->len - start > HF_APPLY_REPLY_BYTES_MAX / 4)
-        *exempt = buf->len - start;
-    /* Positions have 32 bits, and the later commands need room for this error. */
-    if ((start == 0 || buf->len <= max + *exempt) && buf->len <= UINT32_MAX / 2)
+    if (out->buf.cap <= HF_BUF_LARGE_BYTES || out->buf.cap <= out->claimed_bytes || out->buf.cap <= cap)
         return;
-    buf->len = start;
-    hf_reply_error(&result->replies,
-                   "UNKNOWN the command was executed, but its reply was discarded, because the replies of its batch "
-                   "are too large to be kept in memory together; read the data again");
+    out->buf.cap = cap;
+    out->buf.data = hf_realloc(out->buf.data, cap);
+}
+
+/* Ends the claim of the last reply so far, and starts that of the next. A short error stays, because it may say that
+ * nothing was executed. Positions have 32 bits, and the later commands need room for their replies. */
+static void end_reply(struct hf_apply_result *result, struct hf_claim *claim)
+{
+    struct hf_reply *out = &result->replies;
+    bool is_short = out->buf.len - claim->start <= HF_CLAIM_FREE_BYTES;
+
+    trim(out);
+    if (is_short ? claim->wanted_bytes != 0 && out->buf.data[claim->start] != HF_REPLY_ERROR
+                 : hf_reply_is_refused(out) || out->buf.len > UINT32_MAX / 2) {
+        out->buf.len = claim->start;
+        out->claim = NULL;
+        hf_claim_put_error(claim, true, out);
+        out->claim = claim;
+        trim(out);
+    }
+    if ((claim->held_bytes | claim->wanted_bytes) != 0) {
+        hf_buf_put(&result->claims, claim, sizeof *claim);
+        *claim = (struct hf_claim){.pool = result->pool, .cannot_wait = true};
+    }
+    HF_ASSERT(out->buf.len <= UINT32_MAX);
+    result->end[result->n++] = (uint32_t)(claim->start = out->buf.len);
 }
 
 static void note_position(struct hf_apply_notes *notes, uint32_t position)
@@ -114,8 +132,9 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
     struct hf_slice payload;
     uint16_t op;
     uint32_t position = 0;
-    size_t exempt = 0;
+    struct hf_claim claim = {.pool = result ? result->pool : NULL, .cannot_wait = true};
 
+    out->claim = &claim;
     cx.budget = hf_budget_of(s);
     for (; position < n_commands && hf_entry_next(reader, &op, &payload); position++) {
         const struct hf_command *command = hf_command_by_op(op);
@@ -124,6 +143,8 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
         current_set_command(notes->current, e, position + 1);
         hf_wrong_reach(payload);
         note_position(notes, position);
+        if (claim.pool != NULL)
+            claim.account = result->accounts[position];
         cx.revision = e->index << 16 | position;
         hf_prng_seed(&cx.prng, reader->header.seed + position * UINT64_C(0x9e3779b97f4a7c15));
         if (is_sharded && hf_common_refuses_command(&cx, command, payload, out))
@@ -135,15 +156,15 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
             snprintf(why, why_size, "entry %" PRIu64 ": command %u (%s) has a malformed payload", e->index, position,
                      command->name);
             hf_budget_end(&cx.budget);
+            hf_claim_release(&claim);
+            out->claim = NULL;
             return HF_E_CORRUPT;
         }
-        if (result) {
-            bound_reply(result, cx.budget.bytes, result->n > 0 ? result->end[result->n - 1] : 0, &exempt);
-            HF_ASSERT(out->buf.len <= UINT32_MAX);
-            result->end[result->n++] = (uint32_t)out->buf.len;
-        }
+        if (result)
+            end_reply(result, &claim);
     }
     hf_budget_end(&cx.budget);
+    out->claim = NULL;
     note_position(notes, position);
     current_set_command(notes->current, e, 0);
     hf_topic_end_entry(&cx);

@@ -15,16 +15,18 @@
 #include "map/map.h"
 #include "records/records.h"
 #include "store/store.h"
+#include "value/claim.h"
 
 /* ---- synchronous core ---------------------------------------------------------------------------- */
 
-/* The replies to the commands of one entry, concatenated: the flat reply of command i is bytes[end[i-1] .. end[i]). An
- * entry can contain thousands of small commands with large replies, so replies beyond bytes_max are replaced by an
- * UNKNOWN error (the command was executed). The first reply and one very large reply are exempt. */
-#define HF_APPLY_REPLY_BYTES_MAX (256u << 20)
+/* The replies to the commands of one entry, concatenated: the flat reply of command i is bytes[end[i-1] .. end[i]). A
+ * reply that the pool refuses is replaced by an UNKNOWN error. The claims of the others last until the result is
+ * freed. */
 struct hf_apply_result {
-    uint64_t bytes_max;      /* 0 = HF_APPLY_REPLY_BYTES_MAX */
-    struct hf_reply replies; /* replies.discard is set if no client waits */
+    struct hf_reply_pool *pool; /* NULL = no limit */
+    const uint64_t *accounts;   /* with a pool: of each command */
+    struct hf_buf claims;       /* private */
+    struct hf_reply replies;    /* replies.discard is set if no client waits */
     uint32_t *end;
     uint32_t n, cap;
 };
@@ -56,7 +58,7 @@ struct hf_state_entry {
     bool wants_replies;
     bool ends_job;                 /* cb does not wait for later requests */
     bool is_failed;                /* out: not applied, because the state has failed */
-    struct hf_apply_result result; /* filled when wants_replies; owned by the caller in cb */
+    struct hf_apply_result result; /* in: pool and accounts. Filled when wants_replies; owned by the caller in cb */
     struct hf_state_entry *next;   /* private */
     uint64_t given_ns;             /* private */
     uint8_t digest[16];            /* private: of the state after it */
@@ -77,8 +79,9 @@ struct hf_state_read {
     bool is_bounded;                     /* it limits its own work, and is never restarted as a long read */
     const struct hf_node_status *status; /* for INFO and similar commands; must stay valid until cb */
     struct hf_buf *spare;                /* NULL, or an empty buffer whose memory the reply may take over */
+    struct hf_claim *claim;              /* for the reply; NULL = no limit */
     bool is_failed;                      /* out: no reply, because the state has failed or was swapped */
-    struct hf_reply reply;               /* out; owned by the caller in cb */
+    struct hf_reply reply;               /* out; owned by the caller in cb. Empty if its claim was refused */
     uint64_t index;                      /* out: applied index of the state that was read */
     bool needs_tick;                     /* out: a key has expired by clock_ms but not by log time, and the reply is
                                           * empty; propose a tick, wait for it, and read again (R4) */
@@ -203,8 +206,7 @@ bool hf_state_wall_offset(const struct hf_state *st, int64_t *offset_ms);
 /* These settings take effect from the next commit on. */
 void hf_state_set_commit_interval(struct hf_state *st, uint64_t commit_interval_ms);
 void hf_state_set_commit_log_bytes(struct hf_state *st, uint64_t bytes); /* at most 192 MiB */
-/* Sets the size above which a read with a multi-value reply fails, which bounds the memory for replies. The maximum and
- * default is 4 GiB. */
+/* Sets the size above which a read with a multi-value reply fails. The maximum and default is 4 GiB. */
 void hf_state_set_reply_bytes(struct hf_state *st, uint64_t reply_bytes_max);
 uint64_t hf_state_reply_bytes(const struct hf_state *st);
 

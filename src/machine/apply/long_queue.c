@@ -162,8 +162,6 @@ void long_reads_deliver(struct hf_state *st, struct hf_state_read *req, bool is_
         finish(st, req, is_done && req->phase == HF_READ_DONE);
         return;
     }
-    if (req->reply.buf.len >= LARGE_REPLY_BYTES)
-        atomic_fetch_sub(&st->longs.undelivered_bytes, req->reply.buf.len);
     before = st->longs.lanes.n != 0 ? hf_table_find(&st->longs.lanes, hash_of_lane(req)) : NULL;
     if (!is_done || ((is_long || before) && st->longs.is_closing))
         answer(req, false);

@@ -6,9 +6,8 @@
  * restarts. After RESTARTS_MAX restarts it runs without pauses and blocks other work, because it would never finish on
  * keys that are written continuously. The work between two pauses has the limit of steps of the request.
  *
- * A client's read also becomes a long read while too many large replies are on their way to the loop thread, which
- * alone can count them in maxmemory-clients, and while the slow reads of its account fill the queue of the state
- * thread. long_queue.c decides which long reads run. */
+ * A client's read also becomes a long read while the slow reads of its account fill the queue of the state thread.
+ * long_queue.c decides which long reads run. */
 #include "apply/internal.h"
 
 #include "base/assert.h"
@@ -26,8 +25,6 @@
 #define STEP_NS      10u
 #define TRIAL_STEPS  (2 * TRIAL_NS / STEP_NS) /* for loops that never ask whether they may go on */
 
-#define UNDELIVERED_BYTES_MAX (64u << 20)
-
 #define MS_NS UINT64_C(1000000)
 /* After a wait for slow writes, a slice is this part of the wait. Otherwise a read would get one slice for each. */
 #define WAIT_PARTS   8u
@@ -42,7 +39,7 @@
 #define SHARED_PATIENCE_NS (20 * MS_NS)
 #define ALONE_PATIENCE_NS  (200 * MS_NS)
 #define SHORT_QUEUE_NS     (5 * MS_NS)
-#define SLOW_NS            LARGE_REPLY_BYTES /* a byte of a reply takes about a nanosecond */
+#define SLOW_NS            (16u << 10) /* a byte of a reply takes about a nanosecond */
 
 /* One run of a read. */
 struct run {
@@ -93,6 +90,12 @@ static void leave_store(struct run *r)
         r->st->longs.n_inside--;
 }
 
+static void forget_refusal(struct hf_state_read *req)
+{
+    if (req->claim != NULL)
+        req->claim->wanted_bytes = 0;
+}
+
 static bool enter_realm(struct hf_store *s, struct hf_state_read *req)
 {
     const char *error = hf_realm_refusal(s, req->realm, false);
@@ -121,6 +124,7 @@ static bool run_read(struct run *r, bool has_notes, uint64_t now_ms)
     if (cx.shown_clock_ms == 0)
         cx.shown_clock_ms = req->shown_clock_ms ? req->shown_clock_ms : state_guess_clock_ms(st, now_ms);
     hf_buf_take_spare(&req->reply.buf, req->spare);
+    forget_refusal(req);
     hf_store_begin_pauses(st->store, &r->pauses, has_notes);
     start_meter(r);
     if (req->realm == 0 || enter_realm(st->store, req))
@@ -133,10 +137,13 @@ static bool run_read(struct run *r, bool has_notes, uint64_t now_ms)
     if (r->is_exceeded) {
         cx = (struct hf_read_ctx){0};
         hf_reply_free(&req->reply);
+        forget_refusal(req);
         hf_reply_over_steps(st->store, req->sender_realm, "", &req->reply);
         hf_counter_add(st->stats.over_steps, 1);
     }
-    if (cx.is_too_long) {
+    if (hf_reply_is_refused(&req->reply)) {
+        hf_reply_free(&req->reply);
+    } else if (cx.is_too_long) {
         hf_reply_free(&req->reply);
         hf_reply_errorf(&req->reply,
                         "ERR the reply is longer than %zu bytes, the limit of client-output-buffer-limit; read it in "
@@ -183,19 +190,6 @@ static bool trial_has_all(struct hf_reader_turn *t, uint64_t n_steps)
     return n_steps * STEP_NS < TRIAL_NS ? hf_store_charge(r->st->store, n_steps) : end_trial(r);
 }
 
-/* Returns false, and frees the reply, if there is no room for it. */
-static bool admit_reply(struct long_reads *t, struct hf_state_read *req)
-{
-    if (req->reply.buf.len < LARGE_REPLY_BYTES)
-        return true;
-    if (req->lane != NULL && atomic_load(&t->undelivered_bytes) >= UNDELIVERED_BYTES_MAX) {
-        hf_reply_free(&req->reply);
-        return false;
-    }
-    atomic_fetch_add(&t->undelivered_bytes, req->reply.buf.len);
-    return true;
-}
-
 static bool is_in_the_way(struct hf_state *st, const struct hf_state_read *req, uint64_t queued_ns)
 {
     uint64_t waited_ns = now_ns(st) - queued_ns,
@@ -224,7 +218,7 @@ void long_reads_try(struct hf_state *st, struct hf_state_read *req, uint64_t que
     started_ns = req->on_tried ? now_ns(st) : 0;
     is_done = run_read(&r, false, now_ms);
     took_ns = is_done ? req->reply.buf.len : TRIAL_NS;
-    if (!is_done || !admit_reply(&st->longs, req))
+    if (!is_done)
         req->phase = HF_READ_LONG;
     leave_store(&r);
     if (req->on_tried)

@@ -15,8 +15,7 @@ struct hf_state;
 struct hf_state_read;
 
 /* Each reader may hold an unfinished reply and the heap of a script, so there are as few as fairness allows. */
-#define LONG_READERS      2u
-#define LARGE_REPLY_BYTES (16u << 10)
+#define LONG_READERS 2u
 
 /* A thread for long reads. */
 struct long_reader {
@@ -41,8 +40,6 @@ struct long_reads {
     uint64_t turn_ns;
     _Atomic unsigned n_jobs; /* jobs submitted to it and not yet started; incremented by the loop */
     struct hf_tally slow_ns; /* of each account's slow reads, since its queue was last short */
-
-    _Atomic size_t undelivered_bytes; /* of the large replies that the state thread has made */
 
     /* Loop thread only. */
     struct long_reader readers[LONG_READERS];

@@ -749,7 +749,7 @@ void hf_state_apply(struct hf_state *st, struct hf_state_entry *req)
     HF_ASSERT(!st->is_closing);
     HF_ASSERT(req->entry->index != 0);
     j = open_job(st);
-    memset(&req->result, 0, sizeof req->result);
+    req->result = (struct hf_apply_result){.pool = req->result.pool, .accounts = req->result.accounts};
     req->next = NULL;
     req->given_ns = st->env->boot_ns(st->env);
     state_job_push(j, (uintptr_t)req);
@@ -772,7 +772,7 @@ void hf_state_read(struct hf_state *st, struct hf_state_read *req)
 {
     HF_ASSERT(!st->is_closing);
     HF_ASSERT(req->command->read);
-    memset(&req->reply, 0, sizeof req->reply);
+    req->reply = (struct hf_reply){.claim = req->claim};
     req->needs_tick = false;
     req->phase = HF_READ_NEW;
     state_queue_read(st, req);

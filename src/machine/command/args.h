@@ -106,8 +106,11 @@ bool hf_read_is_due(struct hf_read_ctx *cx, int64_t expires_at_ms);
 /* Returns the remaining time, at least 0, by log time or the leader's clock, whichever is later. */
 int64_t hf_read_left_ms(const struct hf_read_ctx *cx, int64_t expires_at_ms);
 /* Call before each value of a multi-value reply. Reports whether `out` has grown by more than cx->bytes_max since
- * `start`, in which case the handler must return. */
-bool hf_read_is_too_long(struct hf_read_ctx *cx, const struct hf_reply *out, size_t start);
+ * `start`, or its claim was refused, in which case the handler must return. */
+bool hf_read_is_too_long(struct hf_read_ctx *cx, struct hf_reply *out, size_t start);
+/* Appends n bytes of a string (store/long.h), which are read directly into the reply. */
+void hf_reply_string(struct hf_reply *out, struct hf_store *s, const struct hf_string *string, uint64_t from,
+                     uint64_t n);
 /* Declares that the handler is done with the store and has about n_steps of work left (comparisons, reply elements). It
  * must not use the store afterwards; cx->store becomes NULL unless the read is part of a write. If the result is false,
  * the handler must return at once, and its reply is discarded. */

@@ -164,15 +164,18 @@ static void refuse(struct hf_apply_ctx *cx, const struct hf_meter *m, const char
 }
 
 /* Handlers skip the work for a reply that is discarded, such as the reads of a transaction. The steps must be equal on
- * all nodes, so every node builds the reply (R820). */
+ * all nodes, so every node builds the reply (R820), within apply-memory instead of its pool for replies. */
 static void apply_counted(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_reader *in,
                           struct hf_reply *out)
 {
+    struct hf_claim *claim = out->claim;
     struct hf_reply unheard = {0};
 
+    out->claim = cx->budget.steps != 0 ? NULL : claim;
     cx->budget.is_unheard = out->discard && cx->budget.steps != 0;
     row->apply(cx, in, cx->budget.is_unheard ? &unheard : out);
     cx->budget.is_unheard = false;
+    out->claim = claim;
     hf_reply_free(&unheard);
     (void)hf_store_fits(cx->store, 0);
 }

@@ -128,10 +128,11 @@ struct hf_read_ctx {
 
 /* Read handlers must look up keys with these functions, which detect keys that have expired by clock_ms but not by log
  * time. */
-bool hf_read_row(struct hf_read_ctx *cx, struct hf_slice key, struct hf_row *row);
-bool hf_read_peek(struct hf_read_ctx *cx, struct hf_slice key, struct hf_row *row);
-/* Like hf_read_peek, for access to parts of a string (store/long.h). */
 struct hf_string;
+/* Like hf_store_get_unless_long (store/long.h). */
+bool hf_read_row(struct hf_read_ctx *cx, struct hf_slice key, struct hf_row *row, struct hf_string *string);
+bool hf_read_peek(struct hf_read_ctx *cx, struct hf_slice key, struct hf_row *row);
+/* Like hf_read_peek, for access to parts of a string. */
 bool hf_read_string(struct hf_read_ctx *cx, struct hf_slice key, struct hf_row *row, struct hf_string *string);
 /* The same for an item of a key that one of these functions has found. */
 struct hf_item;

@@ -9,6 +9,7 @@
 #include "store/items.h"
 #include "store/long.h"
 #include "store/usage.h"
+#include "value/claim.h"
 
 #define MATCHED_BYTES_A_STEP 2u
 
@@ -29,9 +30,9 @@ int64_t hf_read_left_ms(const struct hf_read_ctx *cx, int64_t expires_at_ms)
     return expires_at_ms > now ? expires_at_ms - now : 0;
 }
 
-bool hf_read_is_too_long(struct hf_read_ctx *cx, const struct hf_reply *out, size_t start)
+bool hf_read_is_too_long(struct hf_read_ctx *cx, struct hf_reply *out, size_t start)
 {
-    if (cx->turn && cx->turn->is_over)
+    if ((cx->turn && cx->turn->is_over) || hf_reply_is_refused(out))
         return true;
     if (cx->bytes_max == 0 || out->buf.len - start <= cx->bytes_max)
         return false;
@@ -72,9 +73,15 @@ static bool seen(struct hf_read_ctx *cx, struct hf_slice key, bool is_found, con
     return true;
 }
 
-bool hf_read_row(struct hf_read_ctx *cx, struct hf_slice key, struct hf_row *row)
+bool hf_read_row(struct hf_read_ctx *cx, struct hf_slice key, struct hf_row *row, struct hf_string *string)
 {
-    return seen(cx, key, hf_store_get(cx->store, key, row), row);
+    return seen(cx, key, hf_store_get_unless_long(cx->store, key, row, string), row);
+}
+
+void hf_reply_string(struct hf_reply *out, struct hf_store *s, const struct hf_string *string, uint64_t from,
+                     uint64_t n)
+{
+    hf_store_read_string_to(s, string, from, n, hf_reply_bulk_space(out, n));
 }
 
 bool hf_read_peek(struct hf_read_ctx *cx, struct hf_slice key, struct hf_row *row)

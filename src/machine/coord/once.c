@@ -150,10 +150,13 @@ static void run_first(struct hf_apply_ctx *cx, const struct hf_once *once, struc
 {
     struct hf_reply own = {0};
     struct hf_reply *reply = out->discard ? &own : out;
+    struct hf_claim *claim = out->claim;
     size_t start = reply->buf.len;
 
     cx->is_refused = false;
+    out->claim = NULL;
     hf_apply_nested(cx, in, reply);
+    out->claim = claim;
     if (!in->failed && (!cx->is_refused || hf_store_level(cx->store) < HF_LEVEL_ATOMIC)) {
         struct hf_session_result result = {
             .seq = once->seq,

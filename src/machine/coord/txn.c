@@ -316,9 +316,12 @@ static bool apply_all(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
     bool has_savepoint = cx->is_atomic || may_be_refused(cx), is_kept;
     struct hf_savepoint saved = has_savepoint ? hf_apply_save(cx) : (struct hf_savepoint){0};
     struct hf_reply own = {0}; /* in an atomic list, the replies decide on every node, even those of reads (R163) */
+    struct hf_claim *claim = out->claim;
 
     cx->is_irreversible = false;
+    out->claim = cx->is_atomic ? NULL : claim;
     is_kept = apply_commands(cx, in, n, has_savepoint, out->discard && cx->is_atomic ? &own : out);
+    out->claim = claim;
     if (!is_kept)
         hf_apply_undo(cx, &saved);
     else if (has_savepoint)

@@ -293,10 +293,11 @@ static void dump_stream(struct dumping *d, struct hf_slice key, struct hf_reply 
 
 static void read_dump(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    struct dumping d = {.cx = cx};
+    struct dumping d = {.cx = cx, .items.claim = out->claim};
+    struct hf_string string;
     struct hf_row row;
 
-    if (!hf_read_row(cx, args->at[1], &row)) {
+    if (!hf_read_row(cx, args->at[1], &row, &string) || !hf_reply_expect(out, 2 * string.len)) {
         hf_reply_null(out);
         return;
     }
@@ -306,6 +307,8 @@ static void read_dump(struct hf_read_ctx *cx, const struct hf_args *args, struct
     }
     d.kind = hf_dump_kind(row.type);
     if (d.kind == HF_RDB_STRING) {
+        if (string.len != 0)
+            row.value = hf_store_read_string(cx->store, &string, 0, string.len);
         hf_rdb_put_item(&d.items.buf, d.kind, &(struct hf_rdb_item){.value = row.value}, 0);
         d.n = 1;
     } else if (d.kind == HF_RDB_STREAM) {

@@ -26,6 +26,7 @@
 #include "store/meter.h"
 #include "store/pause.h"
 #include "store/size.h"
+#include "value/claim.h"
 
 #include <inttypes.h>
 #include <openssl/evp.h>
@@ -46,6 +47,7 @@ struct world {
     struct hf_store *store;
     struct hf_apply_ctx *apply; /* NULL: a read */
     struct hf_read_ctx *read;
+    const struct hf_claim *claim; /* of a read outside entries, or NULL */
     struct hf_apply_ctx *sharing; /* the request whose scripts share their steps, or NULL */
     struct hf_prng prng;
     struct hf_plan plan;
@@ -158,7 +160,7 @@ static void run_read(struct world *w, const struct hf_command *row, const struct
         w->read->hits += cx.hits;
         w->read->misses += cx.misses;
     }
-    if (cx.is_too_long) {
+    if (cx.is_too_long || hf_reply_is_refused(out)) {
         out->buf.len = 0;
         hf_reply_errorf(out, "ERR the answer is longer than %zu bytes", w->reply_bytes_max);
     }
@@ -313,6 +315,7 @@ static bool may_go_on(struct script_call *call)
     struct world *w = call->data;
 
     return hf_monitored_poll(&w->monitored) && charge_steps(w, call->steps) &&
+           (w->claim == NULL || w->claim->wanted_bytes == 0) &&
            (w->is_in_entry ? hf_store_fits(w->store, 0) : hf_store_may_go_on(w->store) && !w->read->needs_tick);
 }
 
@@ -550,15 +553,14 @@ bool script_apply(struct hf_apply_ctx *cx, const struct script_request *request,
     } else {
         hf_apply_undo(cx, &saved);
     }
-    if (!out->discard)
-        hf_buf_move(&out->buf, &own.buf);
-    hf_reply_free(&own);
+    hf_reply_move(out, &own);
     return is_code_right;
 }
 
 void script_read(struct hf_read_ctx *cx, const struct script_request *request, struct hf_reply *out)
 {
     struct world w = {.store = cx->store, .read = cx, .is_read_only = true};
+    struct hf_claim *claim = out->claim;
     bool is_heard = true, is_code_right;
 
     if (cx->is_in_entry && hf_store_entered(cx->store) != 0) { /* R588 */
@@ -568,7 +570,9 @@ void script_read(struct hf_read_ctx *cx, const struct script_request *request, s
         w.sharing = nested->request;
         is_heard = nested->is_heard;
     }
+    w.claim = out->claim = cx->is_in_entry ? NULL : claim; /* its steps must be equal on all nodes */
     (void)run(&w, request, cx->seed, is_heard, &is_code_right, out);
+    out->claim = claim;
 }
 
 /* ---- words ----------------------------------------------------------------------------------------- */

@@ -218,8 +218,9 @@ static void give_back(struct machine *m, bool is_apply)
     chains_resume(NULL);
     m->call = NULL;
     script_heap_clear(m->heap);
-    if (m->reply.buf.cap > KEPT_BUFFER_BYTES)
+    if (m->reply.buf.cap > KEPT_BUFFER_BYTES || m->reply.claimed_bytes != 0)
         hf_reply_free(&m->reply);
+    m->reply.claim = NULL;
     if (m->text.cap > KEPT_BUFFER_BYTES)
         hf_buf_free(&m->text);
     if (is_apply) {
@@ -657,6 +658,7 @@ bool script_run(struct script_call *call, bool is_apply, struct hf_reply *out)
         m->call = call;
         m->out = out;
         m->out_start = out->buf.len;
+        m->reply.claim = out->claim;
         m->random = call->seed & 0xffffffffffff;
         call->is_code_right = true;
         ending = guard(m, call_script, call->code);

@@ -283,8 +283,7 @@ static void apply_xautoclaim(struct hf_apply_ctx *cx, struct hf_reader *in, stru
     hf_reply_end(&claimed, mark, n_claimed);
     hf_reply_array(out, 3);
     stream_reply_id(out, stream_pending_at(&st, &h.group, rank, &p, &owner) ? p.id : (struct stream_id){0, 0});
-    if (!out->discard)
-        hf_buf_put(&out->buf, claimed.buf.data, claimed.buf.len);
+    hf_reply_move(out, &claimed);
     hf_reply_array(out, (uint32_t)(deleted.len / STREAM_ID_BYTES));
     for (size_t at = 0; at < deleted.len; at += STREAM_ID_BYTES)
         stream_reply_id(out, stream_load_id(deleted.data + at));

@@ -548,7 +548,7 @@ static void reply_ids(struct hf_read_ctx *cx, const struct hf_args *args, const 
 
 static void read_xread(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    struct hf_reply found = {.discard = out->discard};
+    struct hf_reply found = {.discard = out->discard, .claim = out->claim};
     struct stream_listing l = {.cx = cx, .out = &found};
     struct stream_options o;
     uint32_t n_found = 0;
@@ -577,8 +577,8 @@ static void read_xread(struct hf_read_ctx *cx, const struct hf_args *args, struc
         reply_ids(cx, args, &o, out);
     else if (n_found == 0)
         hf_reply_null_array(out);
-    else if (!out->discard)
-        hf_buf_put(&out->buf, found.buf.data, found.buf.len);
+    else
+        hf_reply_move(out, &found);
 free_found:
     hf_reply_free(&found);
 }

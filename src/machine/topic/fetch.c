@@ -4,6 +4,7 @@
 
 #include "topic/fence.h"
 #include "topic/realm.h"
+#include "value/claim.h"
 
 #define COUNT_DEFAULT 100
 #define LOADED_MAX    (2 * (int64_t)HF_FETCH_BYTES_MAX)
@@ -151,6 +152,17 @@ static bool is_in_range(struct hf_store *s, const struct partition *p, int64_t o
            (offset <= p->end || offset <= fence_next_offset(s, p) || hf_broker_realm_is_behind(s));
 }
 
+/* The broker loads the blocks, and copies the batches into the final reply. The tier may be slow to deliver them. */
+static void expect_records(const struct fetch *f)
+{
+    int64_t bytes = f->loaded + f->bytes + f->remote_loaded + f->remote_bytes;
+
+    if (f->remote_loaded != 0 && f->out->claim != NULL)
+        hf_claim_set_aside(f->out->claim);
+    if (bytes > HF_CLAIM_FREE_BYTES)
+        (void)hf_reply_expect(f->out, (size_t)(bytes < LOADED_MAX ? bytes : LOADED_MAX));
+}
+
 static void reply_name(struct hf_reply *out, struct hf_buf *scratch, struct hf_slice topic, int64_t index)
 {
     scratch->len = 0;
@@ -217,6 +229,8 @@ TOPIC_READ(topic_read_fetch)
         hf_reply_push(out, n);
         for (uint32_t i = FETCH_WORDS; i < args->n; i += 4)
             reply_name(out, &f.aborted, args->at[i], word_int(args, i + 1));
+    } else {
+        expect_records(&f);
     }
     hf_buf_free(&f.aborted);
     hf_store_select(cx->store, before);
@@ -331,6 +345,8 @@ TOPIC_READ(topic_read_client_fetch)
     } else if (cx->may_wait && f.bytes + f.remote_bytes == 0) {
         out->buf.len = start;
         reply_waits(&f, &t, args, words.n_partitions);
+    } else {
+        expect_records(&f);
     }
     hf_buf_free(&f.aborted);
     hf_store_select(cx->store, before);

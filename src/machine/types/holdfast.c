@@ -12,11 +12,14 @@
 
 static void read_getv(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
+    struct hf_string string;
     struct hf_row row;
 
     hf_reply_array(out, 2);
-    if (hf_read_row(cx, args->at[1], &row)) {
-        if (hf_type_is_collection(row.type))
+    if (hf_read_row(cx, args->at[1], &row, &string)) {
+        if (string.len != 0)
+            hf_reply_string(out, cx->store, &string, 0, string.len);
+        else if (hf_type_is_collection(row.type))
             hf_reply_null(out);
         else
             hf_reply_bulk(out, row.value);

@@ -277,7 +277,7 @@ static void read_keys(struct hf_read_ctx *cx, const struct hf_args *args, struct
 
 static void read_scan(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    struct hf_reply found = {0};
+    struct hf_reply found = {.claim = out->claim};
     struct walk w = {.cx = cx, .out = &found};
     uint64_t cursor;
     int64_t count = 10;
@@ -319,9 +319,7 @@ static void read_scan(struct hf_read_ctx *cx, const struct hf_args *args, struct
     hf_reply_array(out, 2);
     snprintf(text, sizeof(text), "%llu", (unsigned long long)cursor);
     hf_reply_bulk_str(out, text);
-    if (!out->discard)
-        hf_buf_put(&out->buf, found.buf.data, found.buf.len);
-    hf_reply_free(&found);
+    hf_reply_move(out, &found);
 }
 
 #define RANDOM_DRAWS_MAX 100u

@@ -224,9 +224,7 @@ static void apply_lmpop(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
             hf_reply_array(out, 2);
             hf_reply_bulk(out, key);
         }
-        if (!out->discard)
-            hf_buf_put(&out->buf, found.buf.data, found.buf.len);
-        hf_reply_free(&found);
+        hf_reply_move(out, &found);
         return;
     }
     hf_reply_null_array(out);

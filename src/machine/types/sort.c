@@ -75,9 +75,10 @@ static struct pattern parse_pattern(struct hf_slice text)
 }
 
 /* What the pattern names for this element, or the first len_max bytes of it; false when there is nothing. Borrowed
- * until the next call on the store. `key` is scratch space. */
+ * until the next call on the store. `key` is scratch space. Unless `unread` is NULL, it receives a string key instead
+ * of `value`. */
 static bool look_up(struct hf_read_ctx *cx, const struct pattern *p, struct hf_slice element, uint64_t len_max,
-                    struct hf_buf *key, struct hf_slice *value)
+                    struct hf_buf *key, struct hf_slice *value, struct hf_string *unread)
 {
     struct hf_string string;
     struct hf_item item;
@@ -95,7 +96,10 @@ static bool look_up(struct hf_read_ctx *cx, const struct pattern *p, struct hf_s
     if (p->kind == PATTERN_KEY) {
         if (!hf_read_string(cx, hf_buf_slice(key), &row, &string) || row.type != HF_TYPE_STRING)
             return false;
-        *value = hf_store_read_string(cx->store, &string, 0, string.len < len_max ? string.len : len_max);
+        if (unread != NULL)
+            *unread = string;
+        else
+            *value = hf_store_read_string(cx->store, &string, 0, string.len < len_max ? string.len : len_max);
         return true;
     }
     if (!hf_read_peek(cx, hf_buf_slice(key), &row) || row.type != HF_TYPE_HASH ||
@@ -196,7 +200,7 @@ static bool find_numbers(struct sort *s)
     struct hf_slice text;
 
     for (uint32_t i = 0; i < s->n; i++)
-        if (look_up(s->cx, &by, s->at[i].name, NUMBER_BYTES_MAX, &s->key, &text) && text.len != 0 &&
+        if (look_up(s->cx, &by, s->at[i].name, NUMBER_BYTES_MAX, &s->key, &text, NULL) && text.len != 0 &&
             !hf_parse_score(text, &s->at[i].number))
             return false;
     return true;
@@ -206,6 +210,7 @@ static bool find_numbers(struct sort *s)
 static bool find_texts(struct sort *s)
 {
     struct pattern by = parse_pattern(s->order.by);
+    struct hf_string string;
     struct hf_slice text;
 
     for (uint32_t i = 0; i < s->n; i++) {
@@ -215,12 +220,18 @@ static bool find_texts(struct sort *s)
         if (s->order.by.len == 0) {
             e->text = e->name;
             e->has_text = true;
-        } else if (look_up(s->cx, &by, e->name, UINT64_MAX, &s->key, &text)) {
-            hf_buf_put(&s->texts, text.ptr, text.len);
-            e->text.len = text.len;
-            e->has_text = true;
-            if (!hf_may_collect(&s->collector, s->texts.len))
+        } else if (look_up(s->cx, &by, e->name, UINT64_MAX, &s->key, &text, &string)) {
+            size_t len = by.kind == PATTERN_KEY ? string.len : text.len;
+            bool fits = hf_may_collect(&s->collector, s->texts.len + len);
+
+            if (by.kind == PATTERN_KEY)
+                hf_store_read_string_to(s->cx->store, &string, 0, len, fits ? hf_buf_append(&s->texts, len) : NULL);
+            else if (fits)
+                hf_buf_put(&s->texts, text.ptr, len);
+            if (!fits)
                 return false;
+            e->text.len = len;
+            e->has_text = true;
         }
     }
     for (size_t i = 0, at = 0; i < s->n && s->texts.len > 0; at += s->at[i++].text.len)
@@ -325,12 +336,20 @@ static bool put_values(struct sort *s, struct hf_reply *out, struct hf_buf *kept
         patterns[i] = parse_pattern(s->order.gets[i]);
     for (uint64_t i = 0; i < n && hf_may_collect(&s->collector, bytes->len - start); i++) {
         struct hf_slice element = element_at(s, (uint32_t)(i / n_patterns)), value;
-        bool is_there = look_up(s->cx, &patterns[i % n_patterns], element, UINT64_MAX, &s->key, &value);
+        const struct pattern *p = &patterns[i % n_patterns];
+        struct hf_string string;
+        bool is_there = look_up(s->cx, p, element, UINT64_MAX, &s->key, &value, out ? &string : NULL);
+        bool is_string = is_there && p->kind == PATTERN_KEY;
 
-        if (out && hf_read_is_too_long(s->cx, out, start))
+        if (out && hf_read_is_too_long(s->cx, out, start)) {
+            if (is_string) /* scripts have always counted this value */
+                hf_store_read_string_to(s->cx->store, &string, 0, string.len, NULL);
             break;
+        }
         if (!out)
             hf_buf_put_slice(kept, is_there ? value : hf_slice(NULL, 0));
+        else if (is_string)
+            hf_reply_string(out, s->cx->store, &string, 0, string.len);
         else if (is_there)
             hf_reply_bulk(out, value);
         else

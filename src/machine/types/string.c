@@ -142,7 +142,7 @@ static bool is_set_refused(unsigned flags, const struct hf_row *old, struct hf_r
 static void reply_value(struct hf_apply_ctx *cx, const struct hf_string *string, struct hf_reply *out)
 {
     if (hf_store_fits(cx->store, string->len) && !out->discard)
-        hf_reply_bulk(out, hf_store_read_string(cx->store, string, 0, string->len));
+        hf_reply_string(out, cx->store, string, 0, string->len);
 }
 
 static bool may_set(struct hf_apply_ctx *cx, const struct set_request *set, bool is_found,
@@ -214,10 +214,13 @@ static void apply_set(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
 
 static void read_get(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
+    struct hf_string string;
     struct hf_row row;
 
-    if (!hf_read_row(cx, args->at[1], &row))
+    if (!hf_read_row(cx, args->at[1], &row, &string))
         hf_reply_null(out);
+    else if (string.len != 0)
+        hf_reply_string(out, cx->store, &string, 0, string.len);
     else if (!is_wrong_type(&row, out))
         hf_reply_bulk(out, row.value);
 }
@@ -225,14 +228,17 @@ static void read_get(struct hf_read_ctx *cx, const struct hf_args *args, struct 
 static void read_mget(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     size_t start = out->buf.len;
+    struct hf_string string;
     struct hf_row row;
 
     hf_reply_array(out, args->n - 1);
     for (uint32_t i = 1; i < args->n && !hf_read_is_too_long(cx, out, start); i++) {
-        if (hf_read_row(cx, args->at[i], &row) && row.type == HF_TYPE_STRING)
-            hf_reply_bulk(out, row.value);
-        else
+        if (!hf_read_row(cx, args->at[i], &row, &string) || row.type != HF_TYPE_STRING)
             hf_reply_null(out);
+        else if (string.len != 0)
+            hf_reply_string(out, cx->store, &string, 0, string.len);
+        else
+            hf_reply_bulk(out, row.value);
     }
 }
 
@@ -277,7 +283,7 @@ static void read_getrange(struct hf_read_ctx *cx, const struct hf_args *args, st
     if (start > end || len == 0)
         hf_reply_bulk_str(out, "");
     else
-        hf_reply_bulk(out, hf_store_read_string(cx->store, &string, (uint64_t)start, (uint64_t)(end - start + 1)));
+        hf_reply_string(out, cx->store, &string, (uint64_t)start, (uint64_t)(end - start + 1));
 }
 
 static int plan_key(struct hf_plan *plan, const struct hf_args *args)

@@ -127,9 +127,7 @@ static void apply_take(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     in->failed = command.failed;
     if (!in->failed && has_session && is_worth_keeping(hf_buf_slice(&taken.buf)))
         keep(cx->store, realm, session, seq, hf_buf_slice(&taken.buf));
-    if (!out->discard)
-        hf_buf_put(&out->buf, taken.buf.data, taken.buf.len);
-    hf_reply_free(&taken);
+    hf_reply_move(out, &taken);
 }
 
 /* ---- _look --------------------------------------------------------------------------------------- */

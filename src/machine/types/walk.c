@@ -46,7 +46,7 @@ void hf_expect_items(struct hf_read_ctx *cx, struct hf_slice key, uint64_t n, st
         return;
     bytes = info.bytes / info.count * n + n * ITEM_BYTES;
     if (cx->bytes_max == 0 || bytes < cx->bytes_max)
-        hf_buf_reserve(&out->buf, bytes);
+        hf_reply_prepare(out, bytes);
 }
 
 void hf_read_all_items(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out, enum hf_type type,
@@ -103,7 +103,7 @@ static bool parse_options(struct walk *w, const struct hf_args *args, struct hf_
 void hf_scan_items(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out, enum hf_type type,
                    hf_show_item show, bool may_omit)
 {
-    struct hf_reply found = {0};
+    struct hf_reply found = {.claim = out->claim};
     struct walk w = {.cx = cx, .out = &found, .has_names = true, .show = show, .level = hf_store_level(cx->store)};
     int64_t count = 10;
     uint64_t cursor;
@@ -126,7 +126,5 @@ void hf_scan_items(struct hf_read_ctx *cx, const struct hf_args *args, struct hf
     hf_reply_array(out, 2);
     snprintf(text, sizeof(text), "%llu", (unsigned long long)cursor);
     hf_reply_bulk_str(out, text);
-    if (!out->discard)
-        hf_buf_put(&out->buf, found.buf.data, found.buf.len);
-    hf_reply_free(&found);
+    hf_reply_move(out, &found);
 }

@@ -316,9 +316,7 @@ static void pop(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *
         hf_reply_array(out, 2 * m.n);
     else if (may)
         hf_reply_end(out, hf_reply_begin(out, HF_REPLY_PAIRS), m.n);
-    if (!out->discard)
-        hf_buf_put(&out->buf, found.buf.data, found.buf.len);
-    hf_reply_free(&found);
+    hf_reply_move(out, &found);
 }
 
 static void apply_zpopmin(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
@@ -376,9 +374,7 @@ static void apply_zmpop(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
         hf_reply_bulk(out, key);
         hf_reply_array(out, m.n);
     }
-    if (!out->discard)
-        hf_buf_put(&out->buf, found.buf.data, found.buf.len);
-    hf_reply_free(&found);
+    hf_reply_move(out, &found);
 }
 
 /* ---- reads --------------------------------------------------------------------------------------- */

@@ -53,6 +53,11 @@ uint64_t hf_memory_for_apply(uint64_t there, uint64_t state_memory)
     return (rest / 3 / MIB + 1) * MIB;
 }
 
+uint64_t hf_memory_for_replies(uint64_t clients_bytes, uint64_t there)
+{
+    return clients_bytes == 0 ? there / 2 : clients_bytes > there / 8 ? clients_bytes : there / 8;
+}
+
 struct hf_sql_limits hf_memory_for_sql(struct hf_sql_limits settings, uint64_t there)
 {
     if (settings.total_bytes == 0)

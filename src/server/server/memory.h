@@ -12,6 +12,8 @@ void hf_memory_setup(void);
 /* The memory available to this many server processes together: the lowest of the machine's, the limit of the control
  * groups, and RLIMIT_DATA for each. The first call reads files, and must precede other threads' calls. */
 uint64_t hf_memory_there(uint64_t processes);
+/* The limit of the pool for replies that are being built (value/claim.h), for this maxmemory-clients. */
+uint64_t hf_memory_for_replies(uint64_t clients_bytes, uint64_t there);
 /* The limits of SQL, with a share of the available memory if sql-total-memory is not set. */
 struct hf_sql_limits hf_memory_for_sql(struct hf_sql_limits settings, uint64_t there);
 /* The budget of the state: the setting state-memory, else the sum of the two settings that it replaced, else a share of

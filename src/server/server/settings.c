@@ -120,6 +120,7 @@ void hf_server_apply_client_settings(struct hf_server *s)
     s->clients->config.clients_max = (uint32_t)s->config.maxclients;
     s->clients->config.spare_descriptors = hf_descriptors_spare(s->config.maxclients, s->config.io_threads);
     s->clients->config.memory_bytes_max = clients_bytes_max(&s->config);
+    s->clients->config.reply_pool = s->reply_pool;
     s->clients->config.is_certificate_login = strcmp(s->config.tls_auth_user, "CN") == 0;
     set_net_limits(&s->config, hf_net_config_live(s->net));
     hf_net_want_events(s->net, hf_notify_event_classes(s->config.events));
@@ -183,6 +184,9 @@ void hf_server_apply_settings(struct hf_server *s)
     hf_config_get(&s->config, hf_slice_str("min-replicas-to-write"), take_number, &s->min_replicas);
     if (hf_log_level_parse(s->config.log_level, &level))
         hf_log_set_level(level);
+    hf_reply_pool_set_limit(s->reply_pool,
+                            hf_memory_for_replies(clients_bytes_max(&s->config),
+                                                  hf_memory_there(s->config.processes) / s->config.processes));
     if (s->ui) {
         struct hf_ui_rules rules = hf_server_ui_rules(&s->config);
 

@@ -170,10 +170,12 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
                      .entries_in_flight = (uint32_t)c->entries_in_flight,
                      .queue_bytes_max = c->propose_queue_bytes,
                      .unknown_timeout_ms = c->unknown_timeout_ms,
+                     .reply_pool = s->reply_pool,
                      .seed = hf_server_random()},
         .dispatch = {.seed = hf_server_random(),
                      .no_leader_timeout_ms = c->no_leader_timeout_ms,
                      .read_wait_ms = c->read_wait_ms,
+                     .reply_pool = s->reply_pool,
                      .users_age_ms = c->users_age_s * 1000,
                      .lane_queue_max = (uint32_t)c->pipeline_max},
         /* The node of the client has applied its settings to a forwarded command; ours may differ. */
@@ -458,6 +460,8 @@ int hf_server_start(struct hf_server *s)
     int rc;
 
     s->config.io_threads = hf_cores_for_io(s->config.io_threads, hf_cores_usable() / s->config.processes);
+    s->reply_pool = hf_reply_pool_new(hf_stats_counter(s->stats, "reply_memory_refusals_total", NULL,
+                                                       "Replies that were refused or discarded for lack of memory"));
     hf_server_fit_clients(&s->config);
     hf_server_apply_settings(s);
     hf_commands_init();

@@ -233,5 +233,6 @@ void hf_server_close(struct hf_server *s)
     hf_audit_close();
     hf_uv_env_close(s->env);
     hf_free(s->last_status);
+    hf_reply_pool_free(s->reply_pool);
     hf_stats_free(s->stats);
 }

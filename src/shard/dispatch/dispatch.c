@@ -242,6 +242,9 @@ static void hand_out(struct hf_dispatcher *d)
         req->wrapped = NULL;
         if (req->resumed)
             hf_dispatch_restore_pipeline(req);
+        if ((req->claim.held_bytes | req->claim.wanted_bytes) != 0 || req->reply.buf.len > HF_CLAIM_FREE_BYTES)
+            hf_dispatch_end_claim(req);
+        req->reply.claim = NULL;
         if (req->end == END_MISROUTED && hf_dispatch_pass_to_owner(req))
             continue;
         if (!lane->is_remote && !req->is_part)
@@ -707,6 +710,7 @@ static struct hf_dispatcher *new_dispatcher(struct hf_env *env, const struct hf_
     d->figures = hf_calloc(d->n_figures, sizeof *d->figures);
     hf_turns_open(d);
     hf_dispatch_reads_init(d);
+    hf_dispatch_replies_init(d);
     hf_dispatch_wrap_init(d);
     hf_dispatch_waits_init(d, config->seed);
     d->run_task.data = d->poll_timer.data = d->former_timer.data = d->memory.timer.data = d;
@@ -767,6 +771,7 @@ void hf_dispatcher_stop(struct hf_dispatcher *d)
     hf_dispatch_resume_copies(d);
     d->wakes_awaiting = true;
     hf_dispatch_wake_awaiting(d);
+    hf_dispatch_wake_replies(d);
 }
 
 void hf_dispatcher_close(struct hf_dispatcher *d)
@@ -798,6 +803,7 @@ void hf_dispatcher_close(struct hf_dispatcher *d)
         free_lane(HF_LIST_FIRST(struct hf_lane, &d->lanes, in_lanes));
     hf_turns_close(d);
     hf_dispatch_reads_free(d);
+    hf_fair_free(&d->replies.waiting);
     hf_dispatch_waits_free(d);
     hf_plan_free(&d->plan);
     hf_free(d->figures);

@@ -41,6 +41,7 @@ struct hf_dispatch_config {
     const struct hf_operator_ops *operator_ops; /* for OPERATE commands; borrowed. NULL = they are refused */
     uint64_t users_age_ms;    /* if there are users, the greatest age of a state that answers a client; 0 = any */
     struct hf_rights *rights; /* the users' permissions; borrowed. NULL = everything is allowed */
+    struct hf_reply_pool *reply_pool; /* borrowed; NULL = no limit */
 };
 
 /* Copies config and borrows the rest. Installs the dispatcher as the proxy's handler. `status` returns a single
@@ -105,6 +106,8 @@ bool hf_dispatcher_tell(struct hf_dispatcher *d, uint64_t node, struct hf_slice 
 uint32_t hf_dispatcher_linked_nodes(struct hf_dispatcher *d, uint64_t *ids, uint32_t n_max);
 /* Returns NULL for the dispatcher of another shard. */
 const struct hf_state *hf_dispatcher_state(const struct hf_dispatcher *d);
+/* Returns an empty claim of this user, for a reply that cannot wait. */
+struct hf_claim hf_dispatcher_claim(const struct hf_dispatcher *d, const struct hf_rights_user *user);
 /* Returns the number of this node's clients that wait for a key. */
 uint64_t hf_dispatcher_blocked(const struct hf_dispatcher *d);
 /* While node_id is not 0, writes that may grow the state fail with HF_OUTCOME_NO_SPACE, which names that node. */
@@ -158,6 +161,7 @@ struct hf_dispatch_req {
     /* private */
     struct hf_dispatch_req *next;
     struct hf_lane *lane;
+    struct hf_claim claim;      /* of the reply */
     struct hf_waiter *waiter;   /* of a blocking command */
     struct hf_slice *wrapped;   /* wrap.c */
     struct hf_resumed *resumed; /* sql.c */

@@ -28,6 +28,7 @@
 #define HF_DISPATCH_INTERNAL_H
 
 #include "base/list.h"
+#include "base/shares.h"
 #include "base/table.h"
 #include "command/metrics.h"
 #include "command/pause.h"
@@ -130,7 +131,8 @@ struct hf_lane {
     uint32_t n_awaiting;             /* its reads in the dispatcher's `awaiting` */
     uint64_t token;                  /* the greatest index that a reply reflects */
     bool is_token_behind;            /* the index of some reply is unknown */
-    struct hf_dispatch_req *ticking; /* a read that waits for log time to advance; nothing starts meanwhile */
+    struct hf_dispatch_req *ticking; /* a read that waits for log time or for memory; nothing starts meanwhile */
+    struct hf_fair_node in_replies;  /* in the latter case */
     struct req_list held;            /* later reads that have run already, and run again after it */
     uint32_t n_in_state;             /* reads on the state thread */
     bool reads_sql;                  /* the reads in flight are SQL queries, which other reads could overtake */
@@ -213,6 +215,13 @@ struct hf_dispatcher {
         struct hf_buf buf;    /* its length is the part that has been touched */
         struct hf_timer timer;
     } memory;
+
+    /* replies.c */
+    struct {
+        struct hf_fair_queue waiting; /* lanes */
+        struct hf_timer timer;
+        struct hf_counter *waits_total;
+    } replies;
 
     /* pause.c */
     struct hf_pause pause;                   /* until the later of these ends: */
@@ -375,6 +384,17 @@ void hf_dispatch_fail(struct hf_dispatch_req *req, enum hf_cause cause);
 void hf_dispatch_reject(struct hf_dispatch_req *req, const char *error);
 /* The client of this remote lane has gone. Its commands are dropped from the first slow one on. */
 void hf_dispatch_abandon(struct hf_lane *lane);
+
+/* replies.c */
+void hf_dispatch_replies_init(struct hf_dispatcher *d);
+/* For a read whose claim was refused. Returns false if it does not wait; op.read.reply is then the error. */
+bool hf_dispatch_wait_for_memory(struct hf_dispatch_req *req);
+void hf_dispatch_wake_replies(struct hf_dispatcher *d);
+/* Before a command is delivered. A client's connection counts the reply from here on, but one for another node may wait
+ * for its link, and keeps a claim. */
+void hf_dispatch_end_claim(struct hf_dispatch_req *req);
+/* In read.c: lane->ticking and the reads behind it run again, unless the lane is closed. */
+void hf_dispatch_resume_read(struct hf_lane *lane);
 
 /* start.c */
 /* The rule of lanes: nothing is in flight, or only commands of this kind and destination. */

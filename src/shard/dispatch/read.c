@@ -144,6 +144,10 @@ static void give_to_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
     read->cb = on_read;
     read->lane = req->lane;
     read->spare = req->spare;
+    read->claim = &req->claim;
+    req->claim.pool = d->config.reply_pool;
+    if (req->claim.held_bytes == 0)
+        req->claim.account = req->lane->turn.sharer->link.hash;
     hf_dispatch_wrap_read(req, read);
     read->may_wait = req->waiter && !(req->waiter->is_over && hf_dispatch_is_of_topics(req));
     read->clock_ms = req->clock_ms;
@@ -174,6 +178,7 @@ void hf_dispatch_read_again(struct hf_dispatch_req *req)
 static void give_back(struct hf_dispatch_req *req)
 {
     hf_reply_free(&req->reply);
+    hf_claim_release(&req->claim);
     hf_dispatch_landed(req);
     hf_dispatch_return(req);
 }
@@ -205,6 +210,11 @@ static void end_ticking(struct hf_dispatch_req *req, bool has_moved)
     /* What did not start because of it. */
     if (has_moved)
         hf_dispatch_look_again(lane);
+}
+
+void hf_dispatch_resume_read(struct hf_lane *lane)
+{
+    end_ticking(lane->ticking, lane->d->is_stopped || !lane->is_closed);
 }
 
 static void on_tick(struct hf_propose_req *op, enum hf_fate fate, struct hf_slice reply)
@@ -279,6 +289,8 @@ static void on_read(struct hf_state_read *read)
         hf_dispatch_meter_time(req, read->tried_ns);
     hf_free((void *)read->status);
     lane->n_in_state--;
+    if (req->claim.promised_bytes != 0)
+        hf_claim_end_promise(&req->claim);
     if (req->context.trace != 0)
         hf_dispatch_trace_stage(req, HF_TRACE_READ);
     if (d->is_bypassing && (read->is_failed || !is_about_node(req))) {
@@ -305,6 +317,10 @@ static void on_read(struct hf_state_read *read)
         }
         return;
     }
+    if (read->needs_write)
+        req->claim.wanted_bytes = 0;
+    if (req->claim.wanted_bytes != 0 && hf_dispatch_wait_for_memory(req))
+        return;
     req->reply = read->reply;
     if (read->needs_write)
         hf_dispatch_write_after_all(req);

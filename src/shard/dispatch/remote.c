@@ -39,6 +39,8 @@ void hf_dispatch_answer_remote(struct hf_dispatch_req *req)
         hf_proxy_refuse(req->lane->remote, r->sequence);
     else
         hf_proxy_answer(req->lane->remote, r->sequence, req->index, &req->reply.buf);
+    if (req->claim.held_bytes != 0)
+        hf_proxy_keep_claim(req->lane->remote, &req->claim);
     free_remote_req(req);
 }
 

@@ -358,6 +358,7 @@ int hf_turns_propose(struct hf_dispatch_req *req, struct hf_propose_req *op, str
 
     if (rc != 0)
         return rc;
+    op->account = f->sharer->link.hash;
     op->turn.key = req->turn.key;
     if (req->state == REQ_STARTED) { /* SQL, a copy or a blocking command, whose turn was in an earlier run */
         hf_turns_update(req->lane->d);

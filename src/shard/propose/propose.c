@@ -54,7 +54,7 @@ struct batch {
     uint64_t submitted_ns, unknown_ns; /* the latter: when it is given up */
     uint64_t trace, traced_ns;         /* of its first command that has one, and when that came */
     uint64_t committed_ns;
-    struct hf_buf times; /* the memory of apply.times_ns */
+    struct hf_buf times; /* the memory of apply.times_ns and apply.result.accounts */
     bool is_in_window;
 };
 
@@ -572,7 +572,7 @@ struct hf_state_entry *hf_propose_claim(struct hf_proposer *p, struct hf_log_ent
 {
     struct hf_entry_header header = {0};
     struct batch *b = NULL;
-    uint64_t now_ns;
+    uint64_t now_ns, *account;
     bool has_header = e->type == HF_ENTRY_COMMAND && hf_entry_peek(&header, hf_slice(e->data, e->len)) == 0;
 
     if (!hf_list_is_empty(&p->pending))
@@ -591,7 +591,11 @@ struct hf_state_entry *hf_propose_claim(struct hf_proposer *p, struct hf_log_ent
     hf_trace_tell(&(struct hf_trace_span){
         .trace = b->trace, .stage = HF_TRACE_COMMIT, .start_ns = b->submitted_ns, .end_ns = now_ns, .index = e->index});
     b->committed_ns = now_ns;
-    b->apply.times_ns = (void *)hf_buf_reserve(&b->times, (b->n_commands + 1) * sizeof *b->apply.times_ns);
+    b->apply.times_ns = (void *)hf_buf_reserve(&b->times, (2 * b->n_commands + 1) * sizeof *b->apply.times_ns);
+    b->apply.result.pool = p->config.reply_pool;
+    b->apply.result.accounts = account = b->apply.times_ns + b->n_commands + 1;
+    for (const struct hf_propose_req *req = b->commands; req != NULL; req = req->next)
+        *account++ = req->account;
     b->apply.data = b;
     b->apply.cb = on_applied;
     b->apply.wants_replies = b->n_commands > 0;

@@ -27,6 +27,7 @@ struct hf_propose_req { /* embedded in a structure of the caller */
     struct hf_buf *reply;  /* NULL, or an empty buffer that receives the reply before cb */
     struct hf_buf *spare;  /* NULL, or an empty buffer whose memory `reply` may take over */
     struct hf_slice user;  /* recorded as the sender (entry/senders.h); borrowed only for hf_propose */
+    uint64_t account;      /* in which its reply counts (value/claim.h) */
     uint64_t index;        /* out, with APPLIED: of the entry */
     uint32_t position;     /* likewise: in the entry */
     size_t bytes;          /* out, from hf_propose on: in the entry */
@@ -49,6 +50,7 @@ struct hf_proposer_config {
     uint64_t queue_bytes_max;    /* commands waiting for an entry, and entries not yet applied */
     uint64_t unknown_timeout_ms; /* a submitted entry that is not committed by then is UNKNOWN */
     uint64_t seed;
+    struct hf_reply_pool *reply_pool; /* borrowed; NULL = no limit */
 };
 
 HF_MUST_CHECK int hf_proposer_open(struct hf_env *env, const struct hf_proposer_config *config,

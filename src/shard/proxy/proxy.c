@@ -72,9 +72,16 @@ struct hf_proxy_stream {
     size_t window_bytes;
     /* answering */
     struct hf_buf replies;
-    uint64_t stalled_ms; /* since when `replies` is above REPLIES_BYTES_HIGH without progress, 0 = it is not */
+    uint64_t answered_bytes; /* all that `replies` has ever had */
+    struct hf_buf claims;    /* struct kept_claim, in the order of their replies */
+    uint64_t stalled_ms;     /* since when `replies` is above REPLIES_BYTES_HIGH without progress, 0 = it is not */
     struct hf_table remotes;
     uint32_t n_served;
+};
+
+struct kept_claim {
+    struct hf_claim claim;
+    uint64_t answered_bytes; /* at the end of its reply */
 };
 
 struct hf_proxy_remote {
@@ -105,7 +112,7 @@ struct hf_proxy {
     uint32_t n_prefix;
     struct hf_slice *words; /* of the command being handed over */
     uint32_t words_cap;
-    bool are_words_alone; /* in their message */
+    bool is_record_alone; /* in its message */
     struct hf_task flush_task;
     struct hf_timer retry_timer;
     struct hf_counter *calls_total, *lost_total, *refused_total, *served_total;
@@ -277,6 +284,17 @@ static bool are_replies_stalled(struct hf_proxy_stream *s, bool has_sent)
     return s->replies.len > REPLIES_BYTES_MAX || now_ms - s->stalled_ms >= REPLIES_STALL_MS;
 }
 
+/* Releases the claims of all replies except those in the last unsent_bytes. */
+static void release_claims(struct hf_proxy_stream *s, uint64_t unsent_bytes)
+{
+    struct kept_claim *kept = (void *)s->claims.data;
+    size_t n = 0;
+
+    while (n < s->claims.len / sizeof *kept && kept[n].answered_bytes + unsent_bytes <= s->answered_bytes)
+        hf_claim_release(&kept[n++].claim);
+    hf_buf_consume(&s->claims, n * sizeof *kept);
+}
+
 static void flush_stream(struct hf_proxy_stream *s)
 {
     struct hf_proxy *p = s->p;
@@ -289,13 +307,17 @@ static void flush_stream(struct hf_proxy_stream *s)
         rc = send_records(s, &s->calls);
     if (s->replies.len > 0)
         rc2 = send_records(s, &s->replies);
-    if (s->calls.len == 0 && s->replies.len == 0)
+    if (s->claims.len != 0)
+        release_claims(s, s->replies.len + hf_link_queued(s->link));
+    if (s->replies.len == 0 && s->replies.cap > REPLIES_BYTES_HIGH)
+        hf_buf_free(&s->replies);
+    if (s->calls.len == 0 && s->replies.len == 0 && s->claims.len == 0)
         hf_list_remove(&p->unflushed, &s->in_unflushed);
     if (are_replies_stalled(s, s->replies.len < replies_len)) {
         doom(s, "the other side does not read its replies");
         return;
     }
-    if ((rc == HF_E_BUSY || rc2 == HF_E_BUSY) && !hf_timer_is_active(&p->retry_timer))
+    if ((rc == HF_E_BUSY || rc2 == HF_E_BUSY || s->claims.len != 0) && !hf_timer_is_active(&p->retry_timer))
         p->env->timer_start(p->env, &p->retry_timer, RETRY_MS);
     /* HF_E_CLOSED: the end of the link is about to be told. Anything else is no way to go on. */
     if ((rc < 0 && rc != HF_E_BUSY && rc != HF_E_CLOSED) || (rc2 < 0 && rc2 != HF_E_BUSY && rc2 != HF_E_CLOSED))
@@ -554,8 +576,19 @@ static const char *take_reply(struct hf_proxy_stream *s, struct hf_reader *in, b
     reply = hf_read_bytes(in, hf_reader_left(in));
     call->index = index;
     call->outcome = hf_wire_outcome(reply);
+    call->message = reply.len > HF_BUF_LARGE_BYTES && p->is_record_alone ? hf_link_message_block(s->link) : NULL;
     finish_call(p, call, (enum hf_proxy_fate)fate, reply);
     return NULL;
+}
+
+void hf_proxy_take_reply(struct hf_proxy_call *call, struct hf_slice reply, struct hf_buf *out)
+{
+    if (call->message == NULL) {
+        hf_buf_put(out, reply.ptr, reply.len);
+        return;
+    }
+    hf_buf_consume(call->message, call->message->len - reply.len);
+    hf_buf_move(out, call->message);
 }
 
 /* ---- answering ---------------------------------------------------------------------------------------- */
@@ -599,9 +632,19 @@ static void answer(struct hf_proxy_remote *r, uint64_t sequence, enum hf_proxy_f
         return;
     if (reply->len > RECORD_BYTES_MAX)
         reply->len = 0; /* not a valid value, so the other side makes it UNKNOWN */
+    s->answered_bytes -= s->replies.len;
     put_reply_head(&s->replies, r->link.hash, sequence, fate, r->wants_index ? &index : NULL, reply->len);
     hf_buf_move(&s->replies, reply);
+    s->answered_bytes += s->replies.len;
     flush_later(s);
+}
+
+void hf_proxy_keep_claim(struct hf_proxy_remote *remote, struct hf_claim *claim)
+{
+    struct kept_claim kept = {*claim, remote->stream->answered_bytes};
+
+    hf_buf_put(&remote->stream->claims, &kept, sizeof kept);
+    *claim = (struct hf_claim){0};
 }
 
 void hf_proxy_answer(struct hf_proxy_remote *remote, uint64_t sequence, uint64_t index, struct hf_buf *reply)
@@ -616,7 +659,7 @@ bool hf_proxy_is_from_other_shard(const struct hf_proxy_remote *remote)
 
 bool hf_proxy_take_words(struct hf_proxy_remote *remote, struct hf_buf *out)
 {
-    struct hf_buf *block = remote->stream->p->are_words_alone ? hf_link_message_block(remote->stream->link) : NULL;
+    struct hf_buf *block = remote->stream->p->is_record_alone ? hf_link_message_block(remote->stream->link) : NULL;
 
     if (block == NULL || block->len <= HF_BUF_LARGE_BYTES)
         return false;
@@ -736,10 +779,10 @@ void hf_proxy_on_message(struct hf_proxy *p, struct hf_link *link, uint8_t type,
             why = "a malformed message";
             break;
         }
+        p->is_record_alone = record_size(payload.ptr) == payload.len;
         switch (kind = hf_read_u8(&record)) {
         case RECORD_CALL:
         case RECORD_CALL_INDEXED:
-            p->are_words_alone = record_size(payload.ptr) == payload.len;
             why = p->has_handler ? take_call(s, &record, kind == RECORD_CALL_INDEXED)
                                  : "a command, although this node accepts none";
             break;
@@ -783,6 +826,8 @@ static void end_stream(struct hf_proxy *p, struct hf_proxy_stream *s)
     close_remotes(s);
     hf_buf_free(&s->calls);
     hf_buf_free(&s->replies);
+    release_claims(s, 0);
+    hf_buf_free(&s->claims);
     hf_table_free(&s->remotes);
     hf_free(s);
 }

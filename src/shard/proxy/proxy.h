@@ -17,6 +17,7 @@
 #include "proxy/outcome.h"
 #include "proxy/request.h"
 #include "resp/resp.h"
+#include "value/claim.h"
 
 #include <stdbool.h>
 
@@ -47,7 +48,11 @@ struct hf_proxy_call {
     struct hf_list_node in_stream;
     uint64_t connection, sequence;
     struct hf_proxy_stream *stream;
+    struct hf_buf *message; /* during cb: the buffer that has only its large reply, or NULL */
 };
+
+/* Inside cb: appends the reply to `out`. A large one is moved, so the slice becomes invalid. */
+void hf_proxy_take_reply(struct hf_proxy_call *call, struct hf_slice reply, struct hf_buf *out);
 
 /* Sends a command of the client `connection`, a non-zero number that is unique on this node. args are copied. On
  * success cb is called exactly once, after this function returns; the call is REFUSED if the stream breaks before it
@@ -98,6 +103,8 @@ bool hf_proxy_take_words(struct hf_proxy_remote *remote, struct hf_buf *out);
 /* index: the log index that the reply reflects, or 0. An error must be formatted (hf_cause_format). A large reply is
  * moved, not copied; the caller frees whatever remains in the buffer. */
 void hf_proxy_answer(struct hf_proxy_remote *remote, uint64_t sequence, uint64_t index, struct hf_buf *reply);
+/* Takes over the claim of the last answer, and releases it when that has left this node. */
+void hf_proxy_keep_claim(struct hf_proxy_remote *remote, struct hf_claim *claim);
 void hf_proxy_refuse(struct hf_proxy_remote *remote, uint64_t sequence);
 
 HF_MUST_CHECK int hf_proxy_open(struct hf_env *env, const struct hf_resp_limits *limits, struct hf_stats *stats,

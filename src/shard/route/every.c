@@ -14,6 +14,7 @@ struct every {
     struct hf_slots covered; /* by replies */
     uint64_t replied;        /* the shards of `map` that are missing from `covered`, as bits */
     struct hf_buf replies;
+    struct hf_claim claim; /* for them and the merged reply */
     uint32_t n_replies, n_missing;
     struct hf_lane_result error; /* the first; its reply is empty if there is none */
     bool may_have_written;
@@ -35,7 +36,7 @@ static void on_part(struct hf_dispatch_req *req)
     bool is_error = hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) == HF_REPLY_ERROR;
 
     e->may_have_written |= (req->command->flags & HF_CMD_WRITE) && (!is_error || req->outcome == HF_OUTCOME_UNKNOWN);
-    if (!is_error) {
+    if (!is_error && route_claim(part->route, part->route->first, &e->claim, req->reply.buf.len, &e->error)) {
         if (part->shard == 0)
             hf_buf_move(&req->reply.buf, &e->replies);
         hf_buf_move(&e->replies, &req->reply.buf);
@@ -185,6 +186,7 @@ void every_free(struct hf_route *route)
         return;
     hf_free(e->map);
     hf_buf_free(&e->replies);
+    hf_claim_release(&e->claim);
     hf_reply_free(&e->error.reply);
     hf_free(e);
     route->every = NULL;

@@ -101,6 +101,10 @@ void route_prepend(struct hf_route *route, struct hf_dispatch_req *req);
 /* Removes route->first. It must later go to route_pass: to run, or with a result only to be delivered. */
 struct hf_dispatch_req *route_take_first(struct hf_route *route);
 void route_pass(struct hf_dispatch_req *req, struct hf_lane *lane, struct hf_lane_result *result);
+/* Reserves memory for this much of a part's reply, and for its copy in the reply of `whole`. Otherwise it returns
+ * false, and sets the error unless there is one. */
+bool route_claim(struct hf_route *route, const struct hf_dispatch_req *whole, struct hf_claim *claim, size_t bytes,
+                 struct hf_lane_result *error);
 /* Schedules route_resume. */
 void route_wake(struct hf_route *route);
 /* Reports whether all lanes are empty. */

@@ -32,8 +32,9 @@ struct division {
     struct key *keys; /* sorted */
     uint32_t n_keys, n_keys_sent, n_parts, n_replies;
     size_t part_bytes;
-    struct value *values; /* of MGET, in the order of its keys; otherwise NULL */
-    struct hf_buf bytes;  /* of those */
+    struct value *values;  /* of MGET, in the order of its keys; otherwise NULL */
+    struct hf_buf bytes;   /* of those */
+    struct hf_claim claim; /* for them and their copy in the reply */
     int64_t sum;
     struct hf_lane_result error; /* the first; its reply is empty if there is none */
     bool may_have_written;
@@ -84,6 +85,7 @@ static void free_division(struct division *v)
     hf_list_remove(&v->route->divisions, &v->in_route);
     hf_reply_free(&v->error.reply);
     hf_buf_free(&v->bytes);
+    hf_claim_release(&v->claim);
     hf_free(v->values);
     hf_free(v->keys);
     hf_free(v);
@@ -130,6 +132,8 @@ static void take_values(struct division *v, const struct part *part)
                         bytes_max);
         return;
     }
+    if (!route_claim(v->route, v->whole, &v->claim, hf_reader_left(&in), &v->error))
+        return;
     hf_take_tuple(&in, n);
     for (uint32_t i = 0; i < n && !in.failed; i++) {
         struct hf_slice value = hf_take_value(&in);

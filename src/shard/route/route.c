@@ -202,6 +202,18 @@ void route_pass(struct hf_dispatch_req *req, struct hf_lane *lane, struct hf_lan
         hf_rights_release(req->user);
 }
 
+bool route_claim(struct hf_route *route, const struct hf_dispatch_req *whole, struct hf_claim *claim, size_t bytes,
+                 struct hf_lane_result *error)
+{
+    if (claim->pool == NULL)
+        *claim = hf_dispatcher_claim(route->router->parts.dispatcher, whole->user);
+    if ((bytes <= HF_CLAIM_FREE_BYTES / 2 && claim->used_bytes == 0) || hf_claim_take(claim, 2 * bytes))
+        return true;
+    if (error->reply.buf.len == 0)
+        hf_claim_put_error(claim, false, &error->reply);
+    return false;
+}
+
 /* Those of a tenant stay in its realm. */
 static bool may_have_scripts(const struct hf_dispatch_req *req)
 {

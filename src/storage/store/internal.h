@@ -529,6 +529,7 @@ bool long_is_due(struct hf_store *s, enum hf_type type, uint64_t len);
 void long_put(struct hf_store *s, struct hf_slice name, const struct hf_row *row);
 /* Returns the whole string as one row, borrowed like s->loaded, or NULL if the store is poisoned. */
 struct row *long_whole(struct hf_store *s, struct row *root);
+uint64_t long_length(struct hf_store *s, struct row *root);
 
 /* items.c: removes the item of this collection that expires first. Returns false if the store is poisoned. */
 bool items_remove_due(struct hf_store *s, struct row *root);

@@ -19,7 +19,7 @@ static uint64_t position_of_chunk(uint64_t number)
 /* ---- reading ------------------------------------------------------------------------------------- */
 
 /* Returns 0 if the store is poisoned. */
-static uint64_t read_length(struct hf_store *s, struct row *root)
+uint64_t long_length(struct hf_store *s, struct row *root)
 {
     uint64_t len = 0;
     struct path p;
@@ -94,7 +94,7 @@ static struct row *read_part(struct hf_store *s, struct row *root, uint64_t from
 
 struct row *long_whole(struct hf_store *s, struct row *root)
 {
-    uint64_t len = read_length(s, root);
+    uint64_t len = long_length(s, root);
     struct row *r = len != 0 ? read_part(s, root, 0, len) : NULL;
 
     store_make_room(s, NULL); /* for the tree nodes on the paths to the chunks */
@@ -120,7 +120,7 @@ bool hf_store_find_string(struct hf_store *s, struct hf_slice key, struct hf_row
         return false;
     out->row = r;
     if (row_type(r) == HF_TYPE_LONG)
-        out->len = read_length(s, r);
+        out->len = long_length(s, r);
     else if (row_type(r) == HF_TYPE_STRING)
         out->len = r->value_len;
     return s->err == 0;
@@ -130,7 +130,7 @@ struct hf_slice hf_store_read_string(struct hf_store *s, const struct hf_string 
 {
     struct row *r = (struct row *)string->row;
 
-    store_worked(s, n / WORK_BYTES);
+    store_worked(s, string->is_paid ? 0 : n / WORK_BYTES);
     if (s->err != 0 || n == 0)
         return hf_slice(NULL, 0);
     HF_ASSERT(from <= string->len && n <= string->len - from);
@@ -138,6 +138,20 @@ struct hf_slice hf_store_read_string(struct hf_store *s, const struct hf_string 
         return hf_slice(row_value(r).ptr + from, n);
     r = read_part(s, r, from, n);
     return r ? row_value(r) : hf_slice(NULL, 0);
+}
+
+void hf_store_read_string_to(struct hf_store *s, const struct hf_string *string, uint64_t from, uint64_t n, uint8_t *to)
+{
+    struct row *r = (struct row *)string->row;
+
+    store_worked(s, string->is_paid ? 0 : n / WORK_BYTES);
+    if (s->err != 0 || n == 0)
+        return;
+    HF_ASSERT(from <= string->len && n <= string->len - from);
+    if (row_type(r) != HF_TYPE_LONG && to != NULL)
+        memcpy(to, row_value(r).ptr + from, n);
+    else if (row_type(r) == HF_TYPE_LONG && hf_store_fits(s, n) && to != NULL)
+        read_chunks(s, r, from, from + n, to);
 }
 
 /* ---- writing ------------------------------------------------------------------------------------- */
@@ -275,7 +289,7 @@ void long_put(struct hf_store *s, struct hf_slice name, const struct hf_row *row
 
 static void extend_long(struct hf_store *s, struct target *t, struct row *root, uint64_t at, struct hf_slice bytes)
 {
-    uint64_t len = read_length(s, root), end = at + bytes.len;
+    uint64_t len = long_length(s, root), end = at + bytes.len;
 
     if (end > len || bytes.len == 0) /* the version changes in any case */
         put_length(s, t, fetch_root(s, t), end > len ? end : len);

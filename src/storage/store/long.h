@@ -17,13 +17,19 @@ struct row;
 struct hf_string {
     uint64_t len;          /* 0 for other types */
     const struct row *row; /* private */
+    bool is_paid;          /* private: reading it counts no further work */
 };
 
 /* Like hf_store_get, without the value. */
 bool hf_store_find_string(struct hf_store *s, struct hf_slice key, struct hf_row *row, struct hf_string *out);
+/* Like hf_store_get, also in its counts, but it leaves a string in chunks unread. Only then is out->len not 0. */
+bool hf_store_get_unless_long(struct hf_store *s, struct hf_slice key, struct hf_row *row, struct hf_string *out);
 /* Returns n existing bytes from offset `from`. Any number of parts may be read before another call on the store; each
  * is borrowed until the next call. */
 struct hf_slice hf_store_read_string(struct hf_store *s, const struct hf_string *string, uint64_t from, uint64_t n);
+/* Copies those bytes to `to` instead. If that is NULL, it only counts them. */
+void hf_store_read_string_to(struct hf_store *s, const struct hf_string *string, uint64_t from, uint64_t n,
+                             uint8_t *to);
 /* Returns the first n bytes, or all if there are fewer. That is enough for a comparison with n - 1 bytes. */
 static inline struct hf_slice hf_store_read_start(struct hf_store *s, const struct hf_string *string, uint64_t n)
 {

@@ -11,6 +11,7 @@
 #include "base/build_options.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "store/long.h"
 
 #include <string.h>
 
@@ -342,6 +343,20 @@ bool hf_store_get(struct hf_store *s, struct hf_slice key, struct hf_row *row)
         r = long_whole(s, r);
     is_found = r && fill(s, row, r);
     store_worked_on(s, key, WORK_FIND, is_found && !type_has_items(row->type) ? row->value.len : 0);
+    return is_found;
+}
+
+bool hf_store_get_unless_long(struct hf_store *s, struct hf_slice key, struct hf_row *row, struct hf_string *out)
+{
+    struct row *r = store_may_read(s) ? store_fetch(s, key) : NULL;
+    bool is_found = r && fill(s, row, r);
+
+    out->len = 0;
+    if (is_found && row_type(r) == HF_TYPE_LONG) {
+        *out = (struct hf_string){.len = long_length(s, r), .row = r, .is_paid = true};
+        is_found = out->len != 0 && hf_store_fits(s, out->len);
+    }
+    store_worked_on(s, key, WORK_FIND, is_found ? row->value.len + out->len : 0);
     return is_found;
 }
 

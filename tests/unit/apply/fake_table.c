@@ -49,6 +49,16 @@ static void apply_roll(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     hf_reply_int(out, (int64_t)hf_prng_next(&cx->prng));
 }
 
+static void apply_zeros(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    uint32_t n = hf_read_u32(in);
+    uint8_t *bytes = hf_reply_bulk_space(out, n);
+
+    (void)cx;
+    if (bytes != NULL)
+        memset(bytes, 0, n);
+}
+
 static void put_half(struct hf_apply_ctx *cx)
 {
     struct hf_row row = {.type = HF_TYPE_STRING, .version = cx->revision, .value = hf_slice_str("half")};
@@ -155,6 +165,7 @@ static const struct hf_command writes[] = {
     {.name = "setting", .op = OP_SETTING, .flags = HF_CMD_WRITE, .apply = apply_setting},
     {.name = "user", .op = OP_USER, .flags = HF_CMD_WRITE, .apply = apply_user},
     {.name = "level", .op = OP_LEVEL, .flags = HF_CMD_WRITE, .apply = apply_level},
+    {.name = "zeros", .op = OP_ZEROS, .flags = HF_CMD_WRITE, .apply = apply_zeros},
 };
 const struct hf_command fake_get = {.name = "get", .op = OP_READ_ONLY, .flags = HF_CMD_READ, .read = read_get};
 const struct hf_command fake_not_yet = {.name = "notyet", .flags = HF_CMD_READ, .read = read_not_yet};

@@ -15,6 +15,7 @@ enum {
     OP_SETTING,  /* slice name, slice value */
     OP_LEVEL,    /* u32 level, kept as the setting "level" */
     OP_USER,     /* slice name, slice text */
+    OP_ZEROS,    /* u32 length: replies with such a string */
     OP_READ_ONLY,
     OP_UNKNOWN = 999,
 };

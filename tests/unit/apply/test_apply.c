@@ -69,40 +69,44 @@ START_TEST(test_replies_stand_at_their_positions_and_versions_are_index_and_posi
 }
 END_TEST
 
-/* The first reply may be of any size; what does not fit behind others says that its command was executed. */
+/* One account fills the pool with the replies of an entry. Its later ones are replaced, but not those of another. */
 START_TEST(test_replies_of_an_entry_are_bounded)
 {
-    static const struct {
-        uint64_t bytes_max;
-        uint32_t kept; /* of the three, an array of 23 bytes each */
-    } cases[] = {{69, 3}, {68, 2}, {46, 2}, {45, 1}, {1, 1}};
+    enum { N = 12, LIMIT = 8 << 20, BYTES = 1 << 20 };
+    static const uint64_t accounts[N + 1] = {[N - 1] = 1};
+    struct hf_stats *stats = hf_stats_new();
+    struct hf_reply_pool *pool = hf_reply_pool_new(hf_stats_counter(stats, "refusals_total", NULL, "Refusals"));
+    struct hf_apply_result r = {.pool = pool, .accounts = accounts};
+    struct hf_store *s = open_test_store();
+    struct hf_entry_writer w = {0};
+    struct hf_log_entry *e;
 
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct hf_apply_result r = {.bytes_max = cases[i].bytes_max};
-        struct hf_store *s = open_test_store();
-        struct hf_entry_writer w = {0};
-        struct hf_log_entry *e;
+    hf_reply_pool_set_limit(pool, LIMIT);
+    hf_entry_begin(&w);
+    for (uint32_t k = 0; k <= N; k++) {
+        uint8_t length[4];
 
-        hf_entry_begin(&w);
-        for (int k = 0; k < 3; k++)
-            hf_entry_add(&w, OP_ROLL, hf_slice(NULL, 0));
-        e = hf_entry_finish(&w, 1, 1, 42);
-        hf_entry_writer_free(&w);
-        e->index = 1;
-        must_apply(s, e, &r);
-        ck_assert_uint_eq(r.n, 3);
-        for (uint32_t k = 0; k < 3; k++) {
-            struct hf_slice flat = hf_apply_result_at(&r, k);
-
-            ck_assert(hf_reply_is_valid(flat));
-            if (k < cases[i].kept)
-                ck_assert_uint_eq(flat.len, 23);
-            else
-                ck_assert_int_eq(memcmp(flat.ptr + 5, "UNKNOWN ", 8), 0);
-        }
-        hf_apply_result_free(&r);
-        hf_store_abandon(s);
+        hf_store_u32(length, k < N ? BYTES : 100);
+        hf_entry_add(&w, OP_ZEROS, hf_slice(length, sizeof length));
     }
+    e = hf_entry_finish(&w, 1, 1, 42);
+    hf_entry_writer_free(&w);
+    e->index = 1;
+    must_apply(s, e, &r);
+    for (uint32_t k = 0; k <= N; k++) {
+        struct hf_slice flat = hf_apply_result_at(&r, k);
+
+        ck_assert(hf_reply_is_valid(flat));
+        if (k < 9 || k >= N - 1)
+            ck_assert_uint_eq(flat.len, 5 + (k < N ? BYTES : 100));
+        else
+            ck_assert_int_eq(memcmp(flat.ptr + 5, "UNKNOWN ", 8), 0);
+    }
+    ck_assert_uint_le(r.replies.buf.cap, LIMIT + LIMIT / 3);
+    hf_apply_result_free(&r);
+    hf_reply_pool_free(pool);
+    hf_stats_free(stats);
+    hf_store_abandon(s);
 }
 END_TEST
 

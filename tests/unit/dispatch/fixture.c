@@ -220,6 +220,8 @@ void role(enum hf_role r, uint64_t term, uint64_t leader)
 const struct hf_operator_ops *begin_ops;
 struct hf_rights *begin_rights;
 bool begin_has_defaults;
+uint64_t begin_pool_bytes;
+struct hf_reply_pool *reply_pool;
 
 void begin_with(uint64_t queue_bytes_max, uint32_t lane_queue_max)
 {
@@ -238,6 +240,10 @@ void begin_with(uint64_t queue_bytes_max, uint32_t lane_queue_max)
     test_consensus_init(&consensus, &te);
     test_state_init(&state);
     stats = hf_stats_new();
+    if (begin_pool_bytes != 0) {
+        dc.reply_pool = reply_pool = hf_reply_pool_new(hf_stats_counter(stats, "refusals_total", NULL, "Refusals"));
+        hf_reply_pool_set_limit(reply_pool, begin_pool_bytes);
+    }
     next_order = 0;
     n_released = n_ready = n_arrived = n_remote_ends = 0;
     consensus.on_commit = on_commit;
@@ -277,6 +283,8 @@ void finish(void)
     test_link_free(&from2);
     test_link_free(&by2);
     test_consensus_free(&consensus);
+    hf_reply_pool_free(reply_pool);
+    reply_pool = NULL;
     hf_stats_free(stats);
     test_env_free(&te);
 }

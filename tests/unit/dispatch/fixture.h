@@ -57,7 +57,9 @@ extern uint32_t unready; /* in that status */
 void role(enum hf_role r, uint64_t term, uint64_t leader);
 extern const struct hf_operator_ops *begin_ops;
 extern struct hf_rights *begin_rights;
-extern bool begin_has_defaults; /* entries have the server's default size and number */
+extern bool begin_has_defaults;   /* entries have the server's default size and number */
+extern uint64_t begin_pool_bytes; /* the limit of reply_pool; 0 = there is none */
+extern struct hf_reply_pool *reply_pool;
 void begin_with(uint64_t queue_bytes_max, uint32_t lane_queue_max);
 void begin(void);
 void finish(void);
@@ -72,6 +74,7 @@ TCase *load_case(void);
 TCase *operate_case(void);
 TCase *placed_case(void);
 TCase *read_case(void);
+TCase *replies_case(void);
 TCase *route_case(void);
 TCase *slot_case(void);
 TCase *topic_case(void);

@@ -24,6 +24,7 @@ int main(int argc, char **argv)
     suite_add_tcase(s, operate_case());
     suite_add_tcase(s, placed_case());
     suite_add_tcase(s, read_case());
+    suite_add_tcase(s, replies_case());
     suite_add_tcase(s, route_case());
     suite_add_tcase(s, slot_case());
     suite_add_tcase(s, topic_case());

@@ -594,6 +594,12 @@ int hf_link_send_loan(struct hf_link *link, uint8_t type, struct hf_slice head, 
     return rc;
 }
 
+size_t hf_link_queued(const struct hf_link *link)
+{
+    (void)link;
+    return 0;
+}
+
 struct hf_buf *hf_link_message_block(struct hf_link *link)
 {
     (void)link;

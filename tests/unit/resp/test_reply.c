@@ -23,7 +23,7 @@ static void expect_wire(struct hf_reply *r, const char *resp2, const char *resp3
 
 START_TEST(test_each_value_is_written_as_redis_writes_it)
 {
-    struct hf_reply r = {{NULL, 0, 0}, false};
+    struct hf_reply r = {0};
 
     hf_reply_ok(&r);
     expect_wire(&r, "+OK\r\n", "+OK\r\n");
@@ -63,7 +63,7 @@ END_TEST
 
 START_TEST(test_containers_are_headers_before_their_values)
 {
-    struct hf_reply r = {{NULL, 0, 0}, false};
+    struct hf_reply r = {0};
 
     hf_reply_array(&r, 2);
     hf_reply_int(&r, 1);
@@ -84,7 +84,7 @@ END_TEST
 
 START_TEST(test_pairs_are_arrays_in_resp3_alone)
 {
-    struct hf_reply r = {{NULL, 0, 0}, false};
+    struct hf_reply r = {0};
     size_t mark;
 
     hf_reply_array(&r, 2);
@@ -115,7 +115,7 @@ END_TEST
 
 START_TEST(test_an_attribute_is_left_out_in_resp2_with_all_it_holds)
 {
-    struct hf_reply r = {{NULL, 0, 0}, false};
+    struct hf_reply r = {0};
     size_t mark;
 
     hf_reply_array(&r, 2);
@@ -134,7 +134,7 @@ END_TEST
 
 START_TEST(test_a_late_count_is_patched_in)
 {
-    struct hf_reply r = {{NULL, 0, 0}, false};
+    struct hf_reply r = {0};
     size_t mark = hf_reply_begin(&r, HF_REPLY_ARRAY);
 
     for (int i = 0; i < 12; i++)
@@ -149,7 +149,7 @@ END_TEST
 
 START_TEST(test_line_ends_in_an_error_become_spaces)
 {
-    struct hf_reply r = {{NULL, 0, 0}, false};
+    struct hf_reply r = {0};
     char wide[1001];
 
     hf_reply_errorf(&r, "ERR unknown command '%s'", "a\r\n+OK");
@@ -164,7 +164,7 @@ END_TEST
 
 START_TEST(test_a_discarding_reply_stays_empty)
 {
-    struct hf_reply r = {{NULL, 0, 0}, true};
+    struct hf_reply r = {.discard = true};
     size_t mark;
 
     hf_reply_ok(&r);
@@ -207,7 +207,7 @@ START_TEST(test_the_validator_refuses_what_the_encoder_could_not_trust)
         {"\x0f\0\0\0\0", 5},                /* attribute of nothing */
         {"\x07\x01\0\0\0\x0f\0\0\0\0", 10}, /* the same inside an array */
     };
-    struct hf_reply r = {{NULL, 0, 0}, false};
+    struct hf_reply r = {0};
 
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
         ck_assert_msg(!hf_reply_is_valid(hf_slice(bad[i].bytes, bad[i].n)), "case %zu", i);
