@@ -72,9 +72,9 @@ def test_a_long_read_stays_in_its_realm_and_scripts_have_less_room():
         conn.call("SADD", "set", *range(20000))
         assert len(conn.call("SORT_RO", "set")) == 20000 and root.call("GET", "k") == b"20"
 
-        loop = ("EVAL", "for i = 1, 30e6 do end return 1", 0)
-        first, second = pipeline(conn, ("MULTI",), loop, loop, ("EXEC",))[-1]
-        assert first == 1 and "50000000 steps" in str(second)
+        loop = "for i = 1, 120e6 do end return 1"
+        assert "100000000 steps that a tenant may use" in error_of(conn, "EVAL_RO", loop, 0)
+        assert root.call("EVAL_RO", loop, 0) == 1
         large = ("EVAL", "local s, t = string.rep('x', 2^20), {} for i = 1, 70 do t[i] = s .. i end return 1", 0)
         assert "memory" in error_of(conn, *large) and root.call(*large) == 1
 

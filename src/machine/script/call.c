@@ -397,10 +397,11 @@ static void set_limits(struct world *w, struct script_call *call)
     call->steps_max =
         find_number(w->store, "config.script-steps", is_legacy ? SCRIPT_LEGACY_STEPS : SCRIPT_STEPS_DEFAULT);
     call->memory_max = is_legacy ? SCRIPT_LEGACY_MEMORY : find_memory(w->store);
+    call->has_tenants_steps = !w->has_budget && call->code->realm != 0 && tenant_steps(w) <= call->steps_max;
     if (w->has_budget)
         call->steps_max = hf_min_u64(call->steps_max, hf_store_steps_left(w->store));
-    else if (call->code->realm != 0)
-        call->steps_max = hf_min_u64(call->steps_max, tenant_steps(w));
+    else if (call->has_tenants_steps)
+        call->steps_max = tenant_steps(w);
     if (call->code->realm != 0)
         call->memory_max = hf_min_u64(call->memory_max, SCRIPT_TENANT_MEMORY);
     w->has_less_memory = budget_bytes != 0 && budget_bytes < call->memory_max;

@@ -568,8 +568,7 @@ static void put_abort(const struct machine *m, struct hf_reply *out)
     const struct script_call *call = m->call;
     const char *undone = undo_remark(call);
     bool is_tenant = call->code->realm != 0;
-    const char *steps_limit =
-        is_tenant && call->steps_max == SCRIPT_TENANT_STEPS ? "a tenant may use" : "the setting script-steps allows";
+    const char *steps_limit = call->has_tenants_steps ? "a tenant may use" : "the setting script-steps allows";
     const char *memory_limit = is_tenant && call->memory_max == SCRIPT_TENANT_MEMORY
                                    ? ", the limit for a tenant"
                                    : ", the limit of the setting script-memory";
