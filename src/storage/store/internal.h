@@ -266,7 +266,7 @@ struct hf_store {
     struct settings settings;
     struct leases leases;
     struct sessions sessions;
-    struct work work;
+    struct work_count work;
     uint64_t expiries_set; /* by this entry */
     uint64_t digest[2];    /* of keys and settings; meta.digest adds leases, sessions and the broker's rows */
     uint64_t keys_expiring;

@@ -42,7 +42,7 @@ static inline const struct realm_head *realms_head(const struct realms *t)
     return &t->heads[t->current].now;
 }
 
-struct work {
+struct work_count {
     uint64_t steps;   /* all that were counted */
     uint64_t charged; /* the part that hf_store_work omits */
     uint64_t end;     /* the value of `steps` that exceeds the meter; 0 = none */
@@ -53,7 +53,7 @@ struct work {
 struct aside {
     uint8_t prefix[REALM_PREFIX_BYTES];
     unsigned selected;
-    struct work work;
+    struct work_count work;
     struct hf_meter meter;
     struct hf_pauses *pauses;
 };
