@@ -8,7 +8,7 @@
 static int match(struct hf_slice text, struct hf_slice name)
 {
     const char *error;
-    struct group_pattern *pattern = group_pattern_compile(text, &error);
+    struct group_pattern *pattern = group_pattern_compile(text, &error, &(uint64_t){0});
     int result = pattern == NULL ? -1 : group_pattern_matches(pattern, name);
 
     HF_ASSERT((pattern == NULL) == (error != NULL));

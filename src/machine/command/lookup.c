@@ -44,7 +44,7 @@ bool hf_match_counted(struct hf_store *s, struct hf_slice pattern, struct hf_sli
 {
     uint64_t steps = hf_store_steps_left(s);
     uint64_t given = steps == UINT64_MAX ? steps : (steps + 1) * MATCHED_BYTES_A_STEP, left = given;
-    bool matches = hf_glob_match_within(pattern, text, nocase, &left);
+    bool matches = (steps != 0 || hf_store_charge(s, 0)) && hf_glob_match_within(pattern, text, nocase, &left);
 
     return hf_store_charge(s, (given - left) / MATCHED_BYTES_A_STEP) && matches;
 }

@@ -1,7 +1,7 @@
 /* dump.c: DUMP and RESTORE, which use the serialization format of Redis (rdb/rdb.h).
  *
- * The payload of RESTORE is validated during planning, so a damaged one never enters the log. The log contains the dump
- * without its version and checksum, because an entry has its own checksum. */
+ * The payload of RESTORE is validated during planning, so a damaged one seldom enters the log. The log contains the
+ * dump without its version and checksum, because an entry has its own checksum. */
 #include "types/collection.h"
 
 #include "base/assert.h"
@@ -20,6 +20,10 @@
 #define RESTORE_ABSOLUTE 2u /* the expiry is a time, not how long the key lives; 0 = it has none */
 
 #define ERR_BAD_FORMAT "ERR Bad data format"
+
+#define PLANNED_GROWTH_MAX    8u
+#define ITEM_STEPS            5u /* for validating it */
+#define UNPACKED_BYTES_A_STEP 4u
 
 /* ---- RESTORE --------------------------------------------------------------------------------------------- */
 
@@ -83,13 +87,29 @@ static int plan_options(struct hf_plan *plan, const struct hf_args *args, uint8_
     return 0;
 }
 
+/* A compressed value can have a hundred times the size of its request. Planning counts no work and usually runs on the
+ * loop thread, so it leaves the validation of such a value to the apply handler, if all members can do that. */
+static bool leaves_large_values(const struct hf_plan *plan)
+{
+    return plan->level_max != 0 ? plan->level_max >= HF_LEVEL_WORK : plan->realm != 0;
+}
+
 /* Validates the value, and requires HF_LEVEL_MOVING only if an older member would reject it. */
 static bool plan_value(struct hf_plan *plan, struct hf_slice value, bool is_valkey)
 {
     struct hf_rdb_content content = {.kind = HF_RDB_UNKNOWN};
     enum hf_rdb_result result = HF_RDB_UNSUPPORTED;
 
-    if (value.len == 0 || hf_rdb_is_type_of(value.ptr[0], is_valkey)) {
+    if (value.len != 0 && !hf_rdb_is_type_of(value.ptr[0], is_valkey))
+        return check_result(result, &content, &plan->refusal);
+    if (leaves_large_values(plan)) {
+        struct hf_rdb_limits small = {.items_max = hf_min_u64(value.len, limits.items_max),
+                                      .bytes_max = hf_min_u64(PLANNED_GROWTH_MAX * value.len, limits.bytes_max)};
+
+        result = hf_rdb_read(value, &small, NULL, NULL, &content);
+        if (result == HF_RDB_TOO_LARGE)
+            return true;
+    } else {
         result = hf_rdb_read(value, &legacy, NULL, NULL, &content);
         if (result != HF_RDB_OK && result != HF_RDB_TOO_LARGE && hf_plan_is_at(plan, HF_LEVEL_MOVING)) {
             result = hf_rdb_read(value, &limits, NULL, NULL, &content);
@@ -187,6 +207,8 @@ static bool measure(struct hf_apply_ctx *cx, struct hf_slice value, struct hf_rd
     if (budget_bytes != 0 && budget_bytes < own.bytes_max)
         own.bytes_max = budget_bytes;
     result = hf_rdb_read(value, &own, NULL, NULL, content);
+    if (!hf_store_charge(cx->store, ITEM_STEPS * content->items + content->unpacked_bytes / UNPACKED_BYTES_A_STEP))
+        result = HF_RDB_STOPPED;
     if (result == HF_RDB_TOO_LARGE && own.bytes_max == budget_bytes)
         (void)hf_store_fits(cx->store, budget_bytes + 1);
     return check_result(result, content, out);

@@ -6,6 +6,7 @@
 #include "group/pattern.h"
 #include "group/rebalance.h"
 #include "group/subscription.h"
+#include "store/meter.h"
 #include "topic/lookup.h"
 
 #include <stdio.h>
@@ -314,11 +315,13 @@ struct matching {
 static bool compile(struct matching *m)
 {
     const char *error = "";
+    uint64_t n_steps = 0;
 
-    if (!m->pattern && !(m->pattern = group_pattern_compile(m->b->pattern, &error))) {
+    if (!m->pattern && !(m->pattern = group_pattern_compile(m->b->pattern, &error, &n_steps))) {
         m->b->error = HF_KAFKA_INVALID_REGULAR_EXPRESSION;
         snprintf(m->b->message, sizeof m->b->message, "The pattern is invalid: %s.", error);
     }
+    (void)hf_store_charge(m->b->g.store, n_steps);
     return m->pattern != NULL;
 }
 

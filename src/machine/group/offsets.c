@@ -6,7 +6,9 @@
 #include "group/handlers.h"
 
 #include "base/mem.h"
+#include "command/args.h"
 #include "group/rebalance.h"
+#include "store/meter.h"
 #include "store/size.h"
 #include "topic/fence.h"
 #include "topic/realm.h"
@@ -173,6 +175,7 @@ static struct commits commits_load(const struct group *g, struct hf_slice key)
 
     hf_store_items_visit(g->store, key, 0, UINT64_MAX, collect, &all.bytes);
     all.at = group_sorted(&all.bytes, &all.n);
+    (void)hf_store_charge(g->store, hf_sort_steps(all.n, all.bytes.len));
     return all;
 }
 

@@ -12,6 +12,10 @@
 static const char alphabet[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_-.";
 #define ALPHABET_SIZE (sizeof alphabet - 1)
 
+/* Of the work that n_steps omits. */
+#define STEPS_OF_A_STATE UINT64_C(30)
+#define STEPS_OF_A_BYTE  10u
+
 /* State 0 matches nothing, and state 1 is the start. Characters that the pattern does not distinguish share a column.
  * Column 0 is for the end of the name, and contains whether it matches. */
 struct group_pattern {
@@ -230,7 +234,7 @@ static void build(struct builder *b)
     hf_free(b->seen);
 }
 
-struct group_pattern *group_pattern_compile(struct hf_slice text, const char **error)
+struct group_pattern *group_pattern_compile(struct hf_slice text, const char **error, uint64_t *n_steps)
 {
     struct builder b = {0};
 
@@ -244,6 +248,7 @@ struct group_pattern *group_pattern_compile(struct hf_slice text, const char **e
             b.pattern = NULL;
         }
     }
+    *n_steps = b.program.n_steps + STEPS_OF_A_STATE * b.n_states + STEPS_OF_A_BYTE * text.len;
     hf_free(b.program.code);
     return b.pattern;
 }

@@ -18,8 +18,8 @@
 struct group_pattern;
 
 /* Returns NULL if the pattern is invalid or exceeds a limit, and sets *error to a static text such as "missing closing
- * )". The result does not refer to `text`. */
-struct group_pattern *group_pattern_compile(struct hf_slice text, const char **error);
+ * )". The result does not refer to `text`. Sets *n_steps to the work that it took, also after an error. */
+struct group_pattern *group_pattern_compile(struct hf_slice text, const char **error, uint64_t *n_steps);
 /* A name with a character that no topic can have never matches. */
 bool group_pattern_matches(const struct group_pattern *pattern, struct hf_slice name);
 /* Accepts NULL. */

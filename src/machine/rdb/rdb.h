@@ -61,8 +61,9 @@ struct hf_rdb_limits {
 
 struct hf_rdb_content {
     enum hf_rdb_kind kind;
-    uint64_t items; /* at least one */
-    uint64_t bytes; /* of names, values and scores */
+    uint64_t items;          /* at least one */
+    uint64_t bytes;          /* of names, values and scores */
+    uint64_t unpacked_bytes; /* of the compressed strings that were read, also if the result is an error */
 };
 
 /* Reads one value, which starts with its type byte and must fill `value` exactly. If cb is NULL, the value is only

@@ -52,6 +52,7 @@ static bool take_from(struct reading *r, struct hf_reader *in, struct hf_buf *ro
     r->bytes += text.len;
     if (r->bytes > r->limits->bytes_max)
         return end_with(r, HF_RDB_TOO_LARGE);
+    r->content->unpacked_bytes += text.form == TEXT_PACKED ? text.len : 0;
     out->ptr = NULL;
     return (room ? hf_rdb_open_text(&text, room, out) : hf_rdb_check_text(&text, &out->len)) ||
            end_with(r, HF_RDB_DAMAGED);

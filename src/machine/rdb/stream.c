@@ -74,6 +74,7 @@ bool hf_rdb_stream_take_text(struct hf_rdb_stream_reading *r, struct hf_buf *roo
     r->bytes += text.len;
     if (r->bytes > r->limits->bytes_max)
         return hf_rdb_stream_fail(r, HF_RDB_TOO_LARGE);
+    r->content->unpacked_bytes += text.form == TEXT_PACKED ? text.len : 0;
     return hf_rdb_open_text(&text, room, out) || hf_rdb_stream_fail(r, HF_RDB_DAMAGED);
 }
 

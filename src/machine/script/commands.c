@@ -476,6 +476,8 @@ static bool is_cache_shared(struct hf_store *store)
     return is_shared;
 }
 
+#define LOOKUP_STEPS 30u /* of a script, which the store reads whole and does not count */
+
 static void read_exists(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     uint8_t id[SCRIPT_ID_BYTES];
@@ -484,8 +486,9 @@ static void read_exists(struct hf_read_ctx *cx, const struct hf_args *args, stru
 
     hf_reply_array(out, args->n - 2);
     for (uint32_t i = 2; i < args->n; i++)
-        hf_reply_int(out, read_id(args->at[i], id) && find_script(cx->store, id, &script, &is_loaded) &&
-                              (is_loaded || is_shared));
+        hf_reply_int(out, hf_store_charge(cx->store, LOOKUP_STEPS) && read_id(args->at[i], id) &&
+                              find_script(cx->store, id, &script, &is_loaded) &&
+                              hf_store_charge(cx->store, script.len / HF_BYTES_A_STEP) && (is_loaded || is_shared));
 }
 
 static int plan_flush(struct hf_plan *plan, const struct hf_args *args)

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "command/args.h"
+#include "store/meter.h"
 #include "types/collection.h"
 
 #include <string.h>
@@ -233,11 +234,13 @@ void stream_reply_entry(struct hf_reply *out, const struct stream_entry *entry)
     stream_reply_fields(out, entry->fields);
 }
 
+#define LISTED_ENTRY_STEPS 10u /* for formatting its id and its fields */
+
 bool stream_list_entry(void *listing, const struct stream_entry *entry)
 {
     struct stream_listing *l = listing;
 
-    if (hf_read_is_too_long(l->cx, l->out, l->start))
+    if (hf_read_is_too_long(l->cx, l->out, l->start) || !hf_store_charge(l->cx->store, LISTED_ENTRY_STEPS))
         return false;
     stream_reply_entry(l->out, entry);
     l->n++;

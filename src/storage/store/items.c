@@ -420,6 +420,22 @@ bool hf_store_item_del(struct hf_store *s, struct hf_slice key, uint64_t version
 
 /* ---- lists --------------------------------------------------------------------------------------- */
 
+#define REHASHED_BYTES 2048u /* of an average leaf */
+#define REHASHED_MAX   250u
+
+/* A change that is not at an end of a list or a stream hashes all items of its leaf again. */
+static void charge_middle(struct hf_store *s, const struct row *root, uint64_t rank, uint64_t n_removed)
+{
+    struct item_sum sum;
+
+    if (!root || rank == 0 || root->value_len < SUM_BYTES)
+        return;
+    sum_read(row_value(root).ptr, &sum);
+    if (rank < sum.count && n_removed < sum.count - rank)
+        store_charge(s,
+                     2 * hf_min_u64(hf_min_u64(sum.count, REHASHED_MAX), REHASHED_BYTES / (sum.bytes / sum.count + 3)));
+}
+
 void hf_store_list_insert(struct hf_store *s, struct hf_slice key, uint64_t version, uint64_t rank,
                           struct hf_slice value)
 {
@@ -428,6 +444,7 @@ void hf_store_list_insert(struct hf_store *s, struct hf_slice key, uint64_t vers
     struct path p;
 
     store_worked_on(s, key, WORK_CHANGE_ITEM, 2 * value.len);
+    charge_middle(s, root, rank, 0);
     HF_ASSERT(value.len <= HF_ITEM_BYTES_MAX);
     if (!root || !tree_find_gap(s, root, rank, &p))
         return;
@@ -454,6 +471,7 @@ static void cut(struct hf_store *s, struct hf_slice key, enum hf_type type, uint
     struct row *root = open_root(s, key, type, version, 0);
     struct path p;
 
+    charge_middle(s, root, rank, n);
     if (root && n != 1 && meter_is_on(s))
         meter_count_leaf(&s->meter, root, METERED_ANY_RANK, 0);
     if (n == 1 && root && tree_find_rank(s, root, rank, &p)) { /* the common case */

@@ -141,10 +141,12 @@ void realm_script_visit(struct hf_store *s, struct hf_slice prefix,
         names[n] = hf_read_slice(&in);
         n += names[n].len >= prefix.len && hf_slice_eq(hf_slice(names[n].ptr, prefix.len), prefix);
     }
+    store_charge(s, WORK_VISIT_KEY * n_all);
     qsort(names, n, sizeof names[0], compare_names);
     for (uint64_t i = 0; i < n; i++) {
         const struct copy *c = read_script(s, names[i]);
 
+        store_charge(s, WORK_CHANGE + (c ? c->text.len / WORK_BYTES : 0));
         if (!c || !cb(data, c->name, c->text))
             break;
     }

@@ -62,7 +62,7 @@ static void expect_names(const struct group_pattern *p, const char *names, bool 
 static void expect(struct hf_slice pattern, const char *matched, const char *others)
 {
     const char *error;
-    struct group_pattern *p = group_pattern_compile(pattern, &error);
+    struct group_pattern *p = group_pattern_compile(pattern, &error, &(uint64_t){0});
 
     ck_assert_msg(p != NULL, "%s", error);
     expect_names(p, matched, true);
@@ -74,7 +74,7 @@ static void expect_error(struct hf_slice pattern, const char *part)
 {
     const char *error;
 
-    ck_assert_ptr_null(group_pattern_compile(pattern, &error));
+    ck_assert_ptr_null(group_pattern_compile(pattern, &error, &(uint64_t){0}));
     ck_assert_msg(strstr(error, part) != NULL, "%s", error);
 }
 
