@@ -108,6 +108,8 @@ TOPIC_READ(topic_read_producers)
             partition_require(cx->store, &t, word_int(args, 2 + 2 * i), &w->p, &problem)) {
             add_open(cx->store, &t, w);
             search.sorted[search.n_sorted++] = w;
+            if (w->n_producers != 0 && !hf_reply_expect(out, w->producers.buf.cap)) /* it may be repeated */
+                break;
         } else {
             w->error = problem.error;
         }
