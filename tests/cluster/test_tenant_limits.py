@@ -227,5 +227,35 @@ def test_a_full_disk_refuses_growth_and_allows_deletion():
         assert node.call("HF.TENANT", "DROP", "a") == 1
 
 
+def test_r870_patterns_that_stall_the_loop_lose_their_subscribers():
+    """Each event would take 10^10 comparisons."""
+    with Cluster(1) as c:
+        node = c.node(1)
+        conn, other = tenant(node, "a"), tenant(node, "b")
+        costly, plain, neighbour = login(node, "a"), login(node, "a"), login(node, "b")
+        for each in conn, other:
+            each.call("CONFIG", "SET", "notify-keyspace-events", "KEA")
+        costly.call("PSUBSCRIBE", "*" + "0" * 100000 + "x")
+        plain.call("SUBSCRIBE", "__keyevent@0__:set")
+        neighbour.call("PSUBSCRIBE", "__keyspace*")
+        conn.call("SET", "0" * 200000, 1)
+        assert costly.file.read() == b""
+        assert plain.read()[2] == b"0" * 200000
+        other.call("SET", "k", 1)
+        assert neighbour.read()[3] == b"set"
+
+
+def test_r870_the_commands_of_the_node_are_bounded():
+    with Cluster(1) as c:
+        conn = tenant(c.node(1), "a")
+        for words in ("CONFIG", "GET", *["*"] * 65), ("COMMAND", "LIST", "FILTERBY", "PATTERN", "*" * 1025):
+            assert "accepts 64 patterns with 1024 bytes" in error_of(conn, *words)
+            c.node(1).call(*words)
+        slow = "COMMAND", "LIST", "FILTERBY", "PATTERN", "*[" + "#" * 200 + "]"
+        replies = pipeline(conn, ["MULTI"], *[slow] * 1000, ["EXEC"])[-1]
+        assert replies[:16] == [[]] * 16
+        assert "can take 200 ms together" in str(replies[-1])
+
+
 if __name__ == "__main__":
     run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])

@@ -161,7 +161,8 @@ struct hf_notify {
         struct hf_list patterns; /* newest first */
         struct hf_notify_topic *unsent;
         size_t name_bytes;
-        uint64_t n_here;                                /* subscriptions on this node */
+        uint64_t matching_until_ns; /* a tenant has used its share of the time for patterns up to this moment */
+        uint64_t n_here;            /* subscriptions on this node */
         struct hf_gauge *gauges[HF_SUBSCRIPTION_KINDS]; /* topics with subscribers on this node; NULL = not counted */
     } topics;
     struct hf_notify_backlog backlog; /* of the root, or of a realm of another shard */

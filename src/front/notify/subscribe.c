@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/util.h"
 #include "command/metrics.h"
 
 /* ---- topics -------------------------------------------------------------------------------------- */
@@ -284,6 +285,10 @@ void hf_notify_channels_visit(struct hf_notify *nt, bool is_own, enum hf_subscri
 
 /* ---- messages ------------------------------------------------------------------------------------ */
 
+/* A byte takes about 4 ns, so a tenant's patterns get a quarter of the time, and half a second at once. */
+#define MATCHED_BYTE_NS   16u
+#define MATCHING_BURST_NS UINT64_C(2000000000)
+
 enum audience { FOR_ALL, FOR_ALL_BUT_SENTINELS, FOR_CLUSTER_PORT, FOR_ORDINARY_PORT };
 
 static bool is_among(const struct hf_notify_conn *c, enum audience audience)
@@ -306,6 +311,44 @@ static void push_to_all(const struct hf_notify_topic *t, struct hf_reply *messag
     hf_reply_free(message);
 }
 
+static void close_pattern_subscribers(struct hf_notify *nt)
+{
+    HF_LIST_EACH (struct hf_notify_conn, c, &nt->conns, in_conns)
+        if (c->client->n_subscriptions[HF_SUBSCRIPTION_PATTERN] != 0)
+            hf_notify_disconnect(c);
+}
+
+/* No request counts the matching of keyspace events, and it can take the product of all names and all patterns. A
+ * tenant that exceeds its share of the loop thread therefore loses its subscribers, as if they were too slow (R870). */
+static void deliver_to_patterns(struct hf_notify *nt, struct hf_slice channel, struct hf_slice message,
+                                enum audience audience)
+{
+    uint64_t now_ns = nt != nt->root ? nt->config.env->boot_ns(nt->config.env) : 0;
+    uint64_t from_ns = nt->topics.matching_until_ns > now_ns ? nt->topics.matching_until_ns : now_ns;
+    uint64_t given = nt != nt->root ? (now_ns + MATCHING_BURST_NS - from_ns) / MATCHED_BYTE_NS : UINT64_MAX;
+    uint64_t left = given;
+    struct hf_reply push = {0};
+
+    HF_LIST_EACH (const struct hf_notify_topic, pattern, &nt->topics.patterns, in_patterns) {
+        if (pattern->n == 0)
+            continue;
+        if (hf_glob_match_within(hf_notify_topic_name(pattern), channel, false, &left)) {
+            hf_reply_push(&push, 4);
+            hf_reply_bulk_str(&push, "pmessage");
+            hf_reply_bulk(&push, hf_notify_topic_name(pattern));
+            hf_reply_bulk(&push, channel);
+            hf_reply_bulk(&push, message);
+            push_to_all(pattern, &push, audience);
+        }
+        if (left == 0)
+            break;
+    }
+    if (nt != nt->root)
+        nt->topics.matching_until_ns = from_ns + (given - left) * MATCHED_BYTE_NS;
+    if (left == 0)
+        close_pattern_subscribers(nt);
+}
+
 static void deliver(struct hf_notify *nt, struct hf_slice channel, struct hf_slice message, bool is_shard,
                     enum audience audience)
 {
@@ -320,18 +363,8 @@ static void deliver(struct hf_notify *nt, struct hf_slice channel, struct hf_sli
         hf_reply_bulk(&push, message);
         push_to_all(t, &push, audience);
     }
-    if (is_shard)
-        return;
-    HF_LIST_EACH (const struct hf_notify_topic, pattern, &nt->topics.patterns, in_patterns) {
-        if (pattern->n == 0 || !hf_glob_match(hf_notify_topic_name(pattern), channel, false))
-            continue;
-        hf_reply_push(&push, 4);
-        hf_reply_bulk_str(&push, "pmessage");
-        hf_reply_bulk(&push, hf_notify_topic_name(pattern));
-        hf_reply_bulk(&push, channel);
-        hf_reply_bulk(&push, message);
-        push_to_all(pattern, &push, audience);
-    }
+    if (!is_shard && !hf_list_is_empty(&nt->topics.patterns))
+        deliver_to_patterns(nt, channel, message, audience);
 }
 
 void hf_notify_deliver(struct hf_notify *nt, struct hf_slice channel, struct hf_slice message, bool is_shard)

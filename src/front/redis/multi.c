@@ -597,9 +597,16 @@ static void run_queued_local(struct hf_net_conn *c, const struct hf_net_txn *txn
     hf_free(args.at);
 }
 
+/* LOCAL commands count no steps, and the loop thread serves nobody else meanwhile. A short transaction is exempt, so
+ * that a busy machine cannot make it fail. */
+#define TENANT_LOCAL_MS_MAX 200u
+#define TENANT_LOCAL_MIN    16u
+
 /* The array with all answers: those of LOCAL commands, which run now, and the others from `in`. */
 static void splice(struct hf_net_conn *c, const struct hf_net_txn *txn, struct hf_reader *in, struct hf_reply *out)
 {
+    struct hf_env *env = c->net->env;
+    uint64_t until_ns = c->client.realm != 0 ? env->boot_ns(env) + TENANT_LOCAL_MS_MAX * UINT64_C(1000000) : UINT64_MAX;
     size_t local_bytes = 0;
 
     hf_reply_array(out, txn->n_queued);
@@ -615,6 +622,9 @@ static void splice(struct hf_net_conn *c, const struct hf_net_txn *txn, struct h
             /* A SELECT always runs, because the commands after it have used its database. */
             hf_reply_errorf(out, "ERR not executed: the replies of this transaction are longer than %u bytes together",
                             HF_NEST_REPLY_BYTES_MAX);
+        } else if (env->boot_ns(env) > until_ns && i >= TENANT_LOCAL_MIN && q->command->special != HF_SPECIAL_SELECT) {
+            hf_reply_errorf(out, "ERR not executed: the node's own commands in a transaction can take %u ms together",
+                            TENANT_LOCAL_MS_MAX);
         } else {
             show(c, txn);
             run_queued_local(c, txn, q, out);
