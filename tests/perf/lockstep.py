@@ -9,6 +9,7 @@ A preloaded library (lockstep_shim.c) schedules the threads of each server. The 
 for them, or in `finish_period`. The leader and one follower run under Callgrind. Needs cc and glibc."""
 import contextlib
 import io
+import os
 import pathlib
 import re
 import socket
@@ -16,7 +17,7 @@ import struct
 import subprocess
 import sys
 import tempfile
-from typing import Any, Callable, Iterator, NamedTuple
+from typing import Any, Callable, Iterable, Iterator, NamedTuple
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "cluster"))
@@ -29,9 +30,13 @@ RUN, BEGIN_COUNT, END_COUNT = range(3)
 TURN_US, IDLE_TURN_US = 50, 50_000
 TURNS_MAX = 5000  # for one wait
 # The address moves Valgrind's own memory out of the fixed range of scripts.
-CALLGRIND = ("valgrind", "-q", "--tool=callgrind", "--vgdb=no", "--aspace-minaddr=0x200000000")
+VALGRIND_OPTIONS = ("-q", "--vgdb=no", "--aspace-minaddr=0x200000000")
 # Valgrind counts each byte of `rep movsb` as an instruction, and the defaults depend on the processor.
 TUNABLES = ":".join(f"glibc.cpu.x86_{name}_threshold={1 << 30}" for name in ("rep_movsb", "rep_stosb", "non_temporal"))
+
+
+def callgrind(number: int) -> list[str]:
+    return ["valgrind", "--tool=callgrind", *VALGRIND_OPTIONS, f"--callgrind-out-file=profile{number}"]
 
 
 class Count(NamedTuple):
@@ -41,18 +46,18 @@ class Count(NamedTuple):
 
 
 class Server:
-    def __init__(self, program: str, number: int, folder: pathlib.Path, is_counted: bool) -> None:
+    def __init__(self, program: list[str], number: int, folder: pathlib.Path, n_nodes: int = 3,
+                 options: Iterable[str] = (), uncounted_threads: str = "") -> None:
         self.number, self.folder, self.allocations = number, folder, 0
-        peers = ",".join(f"{i}=127.0.0.1:{PEER + i}" for i in (1, 2, 3))
+        peers = ",".join(f"{i}=127.0.0.1:{PEER + i}" for i in range(1, n_nodes + 1))
         # The defaults of the last two settings depend on the machine.
-        command = [program, "--id", str(number), "--peers", peers, "--dir", f"node{number}",
+        command = [*program, "--id", str(number), "--peers", peers, "--dir", f"node{number}", *options,
                    "--io-threads", "1", "--state-memory", "1gb"]
         for name, port in (("listen", REDIS), ("peer-listen", PEER), ("http-listen", HTTP), ("kafka-listen", KAFKA)):
             command += [f"--{name}", f"127.0.0.1:{port + number}"]
-        if is_counted:
-            command[:0] = [*CALLGRIND, f"--callgrind-out-file=profile{number}"]
         env = {"LD_PRELOAD": "./shim.so", "HF_LOCKSTEP_SEED": str(number), "GLIBC_TUNABLES": TUNABLES,
-               "PATH": "/usr/local/bin:/usr/bin:/bin"}
+               "HF_LOCKSTEP_UNCOUNTED": uncounted_threads, "PATH": "/usr/local/bin:/usr/bin:/bin",
+               "HOLDFAST_DEFECT": os.environ.get("HOLDFAST_DEFECT", "")}
         self.control, theirs = socket.socketpair()
         self.control.settimeout(20 * PATIENCE)
         with theirs, open(folder / f"log{number}", "wb") as log:
@@ -88,25 +93,39 @@ class Link(io.RawIOBase):
         self.cluster, self.sock = cluster, socket.socket(socket.AF_UNIX)
         self.sock.connect(str(cluster.folder / str(port)))
         self.sock.setblocking(False)
+        self.early = bytearray()  # what has arrived while a send was blocked
         cluster.run_turns()
 
     def transfer(self, call: Callable[[Any], int], data: Any) -> int:
-        for _ in range(TURNS_MAX):
+        for n in range(TURNS_MAX):
             try:
                 return call(data)
             except BlockingIOError:
-                self.cluster.run_turns()
+                self.cluster.run_turns(self.cluster.step_of_wait_us(n))
         raise AssertionError("the cluster does not reply")
 
     def readable(self) -> bool:
         return True
 
     def readinto(self, buffer: Any) -> int:
-        return self.transfer(self.sock.recv_into, buffer)
+        if not self.early:
+            return self.transfer(self.sock.recv_into, buffer)
+        n = min(len(buffer), len(self.early))
+        buffer[:n] = self.early[:n]
+        del self.early[:n]
+        return n
+
+    def send_some(self, data: memoryview) -> int:
+        try:
+            return self.sock.send(data)
+        except BlockingIOError:
+            self.early += self.sock.recv(1 << 20)  # the server may be waiting for that
+            return 0
 
     def sendall(self, data: bytes) -> None:
-        while data:
-            data = data[self.transfer(self.sock.send, data):]
+        rest = memoryview(data)
+        while rest:
+            rest = rest[self.transfer(self.send_some, rest):]
 
     def close(self) -> None:
         self.sock.close()
@@ -138,20 +157,29 @@ class Lockstep(contextlib.ExitStack):
             raise
         return self
 
-    def start(self) -> None:
+    def build_shim(self) -> None:
         subprocess.run(["cc", "-O2", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", self.folder / "shim.so",
                         HERE / "lockstep_shim.c", *["-DHF_LOCKSTEP_COUNTED"] * self.is_counted], check=True)
+
+    def add(self, server: Server) -> None:
+        self.callback(server.close)
+        self.servers.append(server)
+        server.await_end_of_turn()
+
+    def start(self) -> None:
+        self.build_shim()
         for number in (1, 2, 3):
-            server = Server(self.program, number, self.folder, self.is_counted and number <= len(ROLES))
-            self.callback(server.close)
-            self.servers.append(server)
-            server.await_end_of_turn()
+            tool = callgrind(number) if self.is_counted and number <= len(ROLES) else []
+            self.add(Server([*tool, self.program], number, self.folder))
         self.finish_period(5_000_000)  # for the election, the feature level and the first rewrite
         with contextlib.closing(self.redis()) as client:
             if b"role:master" not in client.call("INFO", "replication"):
                 client.call("HF.TRANSFER", 1)
             self.finish_period(1_000_000)
             assert b"role:master" in client.call("INFO", "replication")
+
+    def step_of_wait_us(self, _n_turns: int) -> int:
+        return TURN_US
 
     def run_turns(self, step_us: int = TURN_US, action: int = RUN) -> None:
         self.now_us += step_us

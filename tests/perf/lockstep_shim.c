@@ -4,9 +4,11 @@
  * allocations to standard input, which is a socket, and reads the next `struct turn` from it. Time advances only
  * between turns. Callgrind does not count the scheduling.
  *
- *   HF_LOCKSTEP_SEED  determines the result of getrandom */
+ *   HF_LOCKSTEP_SEED       determines the result of getrandom
+ *   HF_LOCKSTEP_UNCOUNTED  a pattern for fnmatch; threads that take such a name are not counted */
 #include <dlfcn.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <linux/futex.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -60,6 +62,25 @@ static struct thread threads[THREADS_MAX], *current = threads;
 static size_t n_threads = 1;
 static uint64_t now_ns = 1700000000 * SECOND_NS; /* of all clocks */
 static uint64_t n_allocations;
+static _Thread_local bool is_uncounted;
+
+static void toggle_count(void)
+{
+    if (!is_uncounted) {
+        CALLGRIND_TOGGLE_COLLECT;
+    }
+}
+
+REPLACE(int, pthread_setname_np, pthread_t id, const char *name)
+{
+    const char *pattern = getenv("HF_LOCKSTEP_UNCOUNTED");
+
+    if (pattern != NULL && fnmatch(pattern, name, FNM_EXTMATCH) == 0) {
+        toggle_count();
+        is_uncounted = true;
+    }
+    return ORIGINAL(pthread_setname_np)(id, name);
+}
 
 /* ---- scheduling ------------------------------------------------------------------------------------ */
 
@@ -115,19 +136,19 @@ static void wait_for(const void *object, uint64_t due_ns, int epoll_fd)
 {
     struct thread *self = current;
 
-    CALLGRIND_TOGGLE_COLLECT;
+    toggle_count();
     run_next(object, due_ns, epoll_fd);
     suspend(self);
-    CALLGRIND_TOGGLE_COLLECT;
+    toggle_count();
 }
 
 static int wake(const void *object)
 {
-    CALLGRIND_TOGGLE_COLLECT;
+    toggle_count();
     for (size_t i = 0; i < n_threads; i++)
         if (threads[i].object == object)
             threads[i].due_ns = 0;
-    CALLGRIND_TOGGLE_COLLECT;
+    toggle_count();
     return 0;
 }
 
@@ -140,7 +161,7 @@ static void *run_thread(void *arg)
     result = self->run(self->arg);
     self->run = NULL;
     wake(self);
-    CALLGRIND_TOGGLE_COLLECT;
+    toggle_count();
     run_next(NULL, NEVER, -1);
     return result;
 }
