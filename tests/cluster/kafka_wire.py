@@ -52,6 +52,16 @@ def fields_of(layout):
     return fields
 
 
+def fields_in(layout, values):
+    """Yields (letter, value) for the fields of a Kafka message, without arrays of single values."""
+    for field, value in zip(fields_of(layout), values):
+        if field[0] == "[":
+            for element in value or ():
+                yield from fields_in(field[1:-1], element)
+        elif field[0] != "{":
+            yield field, value
+
+
 def encode_field(field, value, flexible):
     if field in "?bhiq":
         return struct.pack(">" + field, value)

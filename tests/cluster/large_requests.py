@@ -41,6 +41,18 @@ STATEMENTS = (f"UPDATE t SET n = n + 1 WHERE k = '{KEY}'", f"DELETE FROM t WHERE
               f"INSERT INTO t SELECT '{TARGET}', n, v FROM t WHERE k = '{KEY}'",
               f"SELECT v FROM t WHERE k = '{KEY}' ORDER BY v")
 
+FORMS = {
+    "alone": lambda commands: commands[:1],
+    "pipelined": lambda commands: commands,
+    "in MULTI": lambda commands: [("MULTI",), *commands, ("EXEC",)],
+    "atomic": lambda commands: [("MULTI",), ("HF.ATOMIC",), *commands, ("EXEC",)],
+    "in a script": lambda commands: [
+        ("EVAL", "for _, words in ipairs(ARGV) do redis.pcall(unpack(cjson.decode(words))) end", 0,
+         *map(json.dumps, commands))],
+    "from a trigger": lambda commands: [
+        ("SQL.EXEC", "INSERT INTO requests SELECT value FROM json_each(?)", json.dumps(commands))],
+}
+
 NUMBERS = (0, 1, 1, -1, 500000, 500000)
 VALUES = {
     "topic": [TOPIC], "lease": [LEASE], "group": ["g"], "consumer": ["c"], "statement": STATEMENTS,

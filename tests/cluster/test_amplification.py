@@ -7,7 +7,6 @@ Run: HOLDFASTD=build/holdfastd [SEED=7] [COMMANDS="copy sort"] tests/cluster/tes
 import collections
 import contextlib
 import functools
-import json
 import os
 import random
 import shutil
@@ -15,7 +14,7 @@ import threading
 
 import large_requests
 from harness import PATIENCE, Cluster, ReplyError, run_tests
-from large_requests import ELEMENT_BYTES, KEYS, TARGET
+from large_requests import ELEMENT_BYTES, FORMS, KEYS, TARGET
 from replies import pipeline
 
 SEED = int(os.environ.get("SEED", "1"))
@@ -33,18 +32,6 @@ OMITTED = {"eval_ro", "evalsha_ro", "fcall_ro", "function|delete", "function|loa
            "hf.watch", "himport|set", "restore", "sql.run"}
 # These read at most 256 pages, or send them.
 OMITTED |= {f"sql.pages|{name}" for name in ("begin", "read", "end", "lock", "unlock", "write", "commit")}
-
-FORMS = {
-    "alone": lambda commands: commands[:1],
-    "pipelined": lambda commands: commands,
-    "in MULTI": lambda commands: [("MULTI",), *commands, ("EXEC",)],
-    "atomic": lambda commands: [("MULTI",), ("HF.ATOMIC",), *commands, ("EXEC",)],
-    "in a script": lambda commands: [
-        ("EVAL", "for _, words in ipairs(ARGV) do redis.pcall(unpack(cjson.decode(words))) end", 0,
-         *map(json.dumps, commands))],
-    "from a trigger": lambda commands: [
-        ("SQL.EXEC", "INSERT INTO requests SELECT value FROM json_each(?)", json.dumps(commands))],
-}
 
 
 def connect(node):

@@ -19,7 +19,7 @@ from browser import Page
 from harness import Cluster, Conn, run_tests, wait_for
 from isolation_cases import commands_of
 from isolation_residents import API_KEYS, GRANTS, PASSWORD, Resident, golden_rows
-from kafka_wire import API_VERSIONS, LAYOUTS, fields_of
+from kafka_wire import API_VERSIONS, LAYOUTS, fields_in
 from real_redis import command_table
 from replies import pipeline
 from shards import SLOTS, Sharded
@@ -60,16 +60,6 @@ def comparable(name, reply):
         reply = reply[4:]  # a version begins with a file number, which the shard counts like revisions
     text = re.sub(r"~[0-9a-f]{16}|named", "DATABASE", repr(reply)) if name.startswith("sql.") else repr(reply)
     return re.sub(r"[0-9a-f]*\d[0-9a-f.]*" if name in cases.VARYING else r"\b[0-9a-f]{32}\b|\d{5,}", "N", text)
-
-
-def fields_in(layout, values):
-    """Yields (letter, value) for the fields of a Kafka message, without arrays of single values."""
-    for field, value in zip(fields_of(layout), values):
-        if field[0] == "[":
-            for element in value or ():
-                yield from fields_in(field[1:-1], element)
-        elif field[0] != "{":
-            yield field, value
 
 
 class Probe:
