@@ -214,6 +214,11 @@ static inline bool hf_account_is_waiting(const struct hf_account *a)
  * more than HF_ACCOUNT_PRESSED_BYTES. */
 #define HF_ACCOUNT_PRESSED_BYTES (64u << 10)
 bool hf_account_is_pressed(struct hf_account *a);
+/* Such an account should be updated when it may have shrunk, because large replies wait for the total to fall. */
+static inline bool hf_account_was_large(const struct hf_account *a)
+{
+    return a->bytes > HF_ACCOUNT_PRESSED_BYTES;
+}
 void hf_account_close(struct hf_account *a);
 
 /* ---- one connection ------------------------------------------------------------------------------- */

@@ -832,7 +832,7 @@ static void on_message(struct hf_stream *s, struct hf_message *m)
     if (c->notify.tracker != NULL && !is_ending(c))
         hf_notify_tracking_wake(c->notify.nt, c->active_ms);
     take_commands(c);
-    if (!is_short || c->in_flight_bytes > HF_ACCOUNT_PRESSED_BYTES)
+    if (!is_short || c->in_flight_bytes > HF_ACCOUNT_PRESSED_BYTES || hf_account_was_large(&c->account))
         hf_account_update(&c->account);
 }
 

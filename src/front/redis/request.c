@@ -177,7 +177,7 @@ static void check_limit(struct hf_net_conn *c)
 
     if (!c->is_over_limit && unread > hf_net_conn_output_max(c))
         c->is_over_limit = true;
-    if (unread > HF_NET_UNCOUNTED_BYTES)
+    if (unread > HF_NET_UNCOUNTED_BYTES || hf_account_was_large(&c->account))
         hf_account_update(&c->account);
 }
 

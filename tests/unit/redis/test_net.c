@@ -626,6 +626,7 @@ START_TEST(test_a_large_command_waits_unread_while_the_node_is_busy_with_others)
     fake_expect(first, "+OK\r\n");
     fake_expect(second, "+OK\r\n");
     ck_assert_uint_eq(count(f, "client_buffer_waits_total"), 1);
+    ck_assert_uint_lt(f->all->pool.bytes, 10000); /* without waiting for the tick */
     fake_free(f);
 }
 END_TEST
