@@ -15,6 +15,7 @@
 #define WITHOUT_RESERVE_BYTES (1024 * MIB)
 #define RESERVE_BYTES         (256 * MIB)
 #define DIVIDED_BYTES_MIN     (16 * MIB) /* of the default state-memory of one of several processes */
+#define REPLIES_BYTES_MIN     (64 * MIB) /* a low maxmemory-clients must not discard the usual replies of writes */
 #define MAPPED_BYTES_MIN      (4 << 20)  /* above the usual entries, messages and pieces of redo files */
 #define UNTRIMMED_BYTES_MAX   (32 << 20) /* free at the end of a heap */
 
@@ -55,7 +56,9 @@ uint64_t hf_memory_for_apply(uint64_t there, uint64_t state_memory)
 
 uint64_t hf_memory_for_replies(uint64_t clients_bytes, uint64_t there)
 {
-    return clients_bytes == 0 ? there / 2 : clients_bytes > there / 8 ? clients_bytes : there / 8;
+    uint64_t least = hf_min_u64(there / 8, REPLIES_BYTES_MIN);
+
+    return clients_bytes == 0 ? there / 2 : clients_bytes > least ? clients_bytes : least;
 }
 
 struct hf_sql_limits hf_memory_for_sql(struct hf_sql_limits settings, uint64_t there)
