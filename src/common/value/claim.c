@@ -11,10 +11,11 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-/* Claims up to this size are in no account while they fit in 1/16 of the limit, so that usual replies need no lock. */
+/* Claims up to this size are in no account while they fit in an eighth of the ample amount, so that usual replies need
+ * no lock. */
 #define LOOSE_BYTES_MAX (256u << 10)
 /* More than this does not keep the node busier, but delays other replies on the links between nodes. */
-#define AMPLE_BYTES_MAX (128u << 20)
+#define AMPLE_BYTES_MAX (64u << 20)
 
 struct hf_reply_pool {
     _Atomic uint64_t limit_bytes, queued_bytes, loose_bytes;
@@ -59,11 +60,17 @@ static uint64_t limit_of(const struct hf_claim *c)
     return c->cannot_wait || queued <= limit / 4 ? limit : limit - hf_min_u64(queued - limit / 4, limit / 4 * 3);
 }
 
+/* What anyone may fill. */
+static uint64_t ample_of(uint64_t limit)
+{
+    return hf_min_u64(limit / 2, AMPLE_BYTES_MAX);
+}
+
 /* Whether the claim may grow from `counted` to `bytes`. */
 static bool fits(const struct hf_claim *c, uint64_t counted, uint64_t bytes)
 {
     const struct hf_tally *held = &c->pool->held;
-    uint64_t limit = limit_of(c), ample = hf_min_u64(limit / 2, AMPLE_BYTES_MAX);
+    uint64_t limit = limit_of(c), ample = ample_of(limit);
     uint64_t others = held->total - counted;
     unsigned n_favors = c->cannot_wait;
 
@@ -81,7 +88,8 @@ static bool hold_loosely(struct hf_claim *c, size_t bytes)
 
     if (bytes > LOOSE_BYTES_MAX || (c->held_bytes != 0 && !c->is_loose))
         return false;
-    if (atomic_fetch_add(&c->pool->loose_bytes, more) + more <= c->pool->limit_bytes / 16 || bytes <= c->held_bytes)
+    if (atomic_fetch_add(&c->pool->loose_bytes, more) + more <= ample_of(c->pool->limit_bytes) / 8 ||
+        bytes <= c->held_bytes)
         return c->is_loose = true;
     c->pool->loose_bytes -= more;
     return false;
@@ -171,7 +179,7 @@ void hf_claim_put_error(const struct hf_claim *c, bool is_write, struct hf_reply
     if (is_write)
         hf_reply_error(out, "UNKNOWN outcome: the reply was discarded, because the node has no memory for it; the "
                             "command may have been executed");
-    else if (hf_claim_is_possible(c))
+    else if (c->pool == NULL || hf_claim_is_possible(c))
         hf_reply_error(out, "OVERLOADED the node has no memory for this reply now; retry later, or read it in parts");
     else
         hf_reply_errorf(out,

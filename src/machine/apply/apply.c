@@ -143,7 +143,7 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
         current_set_command(notes->current, e, position + 1);
         hf_wrong_reach(payload);
         note_position(notes, position);
-        if (claim.pool != NULL)
+        if (result && result->pool)
             claim.account = result->accounts[position];
         cx.revision = e->index << 16 | position;
         hf_prng_seed(&cx.prng, reader->header.seed + position * UINT64_C(0x9e3779b97f4a7c15));
