@@ -149,6 +149,11 @@ void hf_claim_release(struct hf_claim *c)
     c->wanted_bytes = 0;
 }
 
+size_t hf_claim_clamp(const struct hf_claim *c, size_t bytes)
+{
+    return c->pool != NULL ? hf_min_u64(bytes, ample_of(c->pool->limit_bytes)) : bytes;
+}
+
 void hf_claim_set_aside(struct hf_claim *c)
 {
     c->account += c->held_bytes == 0 || c->is_loose;

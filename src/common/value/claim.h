@@ -43,6 +43,8 @@ bool hf_claim_take(struct hf_claim *c, size_t bytes);
 void hf_claim_give_back(struct hf_claim *c, size_t bytes);
 /* Returns everything, and forgets a refusal. */
 void hf_claim_release(struct hf_claim *c);
+/* Limits an estimate to what is granted readily, so that it cannot make a reply impossible on a small node. */
+size_t hf_claim_clamp(const struct hf_claim *c, size_t bytes);
 /* For memory that may be held for seconds: moves a claim that is still small to a second account of its user, so that
  * it does not make the user's other replies wait. */
 void hf_claim_set_aside(struct hf_claim *c);

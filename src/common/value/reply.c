@@ -45,7 +45,7 @@ static bool grow(struct hf_reply *r, size_t n, bool is_needed)
     return true;
 }
 
-static bool has_room(struct hf_reply *r, size_t n)
+static inline bool has_room(struct hf_reply *r, size_t n)
 {
     return __builtin_expect(n <= r->buf.cap - r->buf.len, 1) || grow(r, n, true);
 }

@@ -157,10 +157,11 @@ static void expect_records(const struct fetch *f)
 {
     int64_t bytes = f->loaded + f->bytes + f->remote_loaded + f->remote_bytes;
 
-    if (f->remote_loaded != 0 && f->out->claim != NULL)
+    if (f->out->claim == NULL || bytes <= HF_CLAIM_FREE_BYTES)
+        return;
+    if (f->remote_loaded != 0)
         hf_claim_set_aside(f->out->claim);
-    if (bytes > HF_CLAIM_FREE_BYTES)
-        (void)hf_reply_expect(f->out, (size_t)(bytes < LOADED_MAX ? bytes : LOADED_MAX));
+    (void)hf_reply_expect(f->out, hf_claim_clamp(f->out->claim, (size_t)bytes));
 }
 
 static void reply_name(struct hf_reply *out, struct hf_buf *scratch, struct hf_slice topic, int64_t index)
