@@ -82,10 +82,9 @@ def test_r836_a_discarded_reply_changes_no_result():
             assert [conn.call("STRLEN", key) for key in "abcde"] == [0, 1, 0, 70 * MIB, 0]
             conn.call("DEL", "b")
         c.leader().call("HF.TENANT", "LIMIT", "metered", "MAX-STEPS", 5000000)
-        conn.call("SADD", "set", "member")
-        # The last read would exceed the steps, but it is skipped after a reply of this size.
-        reply = exec_reply(conn, [("SET", "b", 1), ("GET", "d"), ("SRANDMEMBER", "set", -1000000)])
-        assert str(reply).startswith(DISCARDED) and conn.call("GET", "b") == b"1", reply
+        sparse(conn, "e", 135)  # the steps suffice for reading it, but not also for copying it into the reply
+        reply = exec_reply(conn, [("SET", "b", 1), ("GETRANGE", "d", 0, 40 * MIB), ("GET", "e")])
+        assert "max-steps" in str(reply) and conn.call("GET", "b") is None, reply
         c.same_digest()
 
 
