@@ -253,6 +253,7 @@ config|set: [ notify-keyspace-events KEA ]
 client|reply: ON
 client|caching: < CLIENT TRACKING ON OPTIN ; CLIENT CACHING YES
 client|tracking: ON BCAST PREFIX <new>
+client|tracking: ON BCAST [ PREFIX <new> ]
 client|tracking: ON ; MGET [ <key> ] ; DEL [ <key> ]
 subscribe unsubscribe: < SUBSCRIBE [ <new> ] ; UNSUBSCRIBE [ <new> ]
 psubscribe punsubscribe: < PSUBSCRIBE [ <new> ] ; PUNSUBSCRIBE [ <new> ]
@@ -265,6 +266,8 @@ himport|set: < HIMPORT PREPARE f [ <new> ] ; HIMPORT SET <key> f [ 1 ]
 hf.txn: ATOMIC IF <count> [ VALUE <key> != <word> ] THEN <count> [ 3 APPEND <key> 1 ]
 hf.read: session MGET [ <key> ]
 hf.wait: 1
+hf.watch: <key> PREFIX LIST
+hf.watch: <key> PREFIX FROM 1
 hf.once: <session> 1 MSET [ <key> 1 ]
 hf.once: <session> 2000 ACK 2000 SET <key> 1
 hf.fenced: <lock> <token> MSET [ <key> 1 ]
@@ -290,6 +293,12 @@ EXEMPT = {
     **dict.fromkeys(("script|kill", "function|kill", "object|freq"), "it always fails at once"),
     "sql.run": "it is SQL.EXEC with the binary form of a request, which the routes of the SQL port send",
     **dict.fromkeys(("sql.pages|write", "sql.pages|commit"), "it handles only the pages that it contains"),
+}
+# Templates whose work on the loop thread counts no steps, and the limit that bounds it instead.
+BOUNDED = {
+    r"^hf.watch .* FROM ": "watch-history",
+    r"^swapdb .* on watchers": "client-output-buffer-limit, because it sends a message for each watch",
+    r"^client.tracking .*\[PREFIX": "HF_TRACKING_PREFIXES_MAX, which are compared with each other",
 }
 
 

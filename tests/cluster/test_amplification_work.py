@@ -338,6 +338,7 @@ def forms_of(template):
 
 def cases_of(templates):
     """Each template in each shape. The forms take turns, and each is used at least once."""
+    templates = [each for each in templates if not any(re.search(text, str(each)) for text in requests.BOUNDED)]
     forms = forms_of(templates[0])
     pairs, seen = [], set()
     for template, (name, shape) in itertools.product(templates, ((name, at(SMALL)) for name, at in SHAPES.items())):
