@@ -423,15 +423,22 @@ def heaviest(templates):
 
 def check_memory(chosen):
     forms = itertools.cycle(NESTED)
-    with CappedNode() as node:
-        for template in (heaviest(source(name, VARIANTS_MAX)) for name, source in chosen):
-            for form in ["alone", CROWD] + [next(forms)] * template.can_nest():
-                try:
-                    node.flood(template, form)
+    templates = (heaviest(source(name, VARIANTS_MAX)) for name, source in chosen)
+    cases = ((each, form) for each in templates for form in ["alone", CROWD] + [next(forms)] * each.can_nest())
+    problems, case = [], next(cases)
+    while case:
+        try:
+            with CappedNode() as node:
+                while case:
+                    node.flood(*case)
                     if "VERBOSE" in os.environ:
-                        print(f"       {template}; {form}: {node.node.rss(is_peak=True) >> 20} MB", flush=True)
-                except Exception as e:
-                    raise AssertionError(f"{template}; {form}: {e!r}") from e
+                        print(f"       {case[0]}; {case[1]}: {node.node.rss(is_peak=True) >> 20} MB", flush=True)
+                    case = next(cases, None)
+        except (OSError, AssertionError, ReplyError) as e:
+            problems.append(f"{case[0]}; {case[1]}: {e!r}" if case else repr(e))
+            print(f"     {problems[-1]}", flush=True)
+            case = next(cases, None)
+    assert not problems, problems
 
 
 def test_every_request_has_a_case():
@@ -447,7 +454,7 @@ def test_some_requests_count_their_work():
 
 
 def test_some_requests_leave_the_node_alive():
-    check_memory((name, source) for name, source in sources() if name in ("mget", "Fetch"))
+    check_memory((name, source) for name, source in sources() if name in ("mget", "sinter", "Fetch"))
 
 
 def test_every_request_counts_its_work():

@@ -5,9 +5,11 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/args.h"
+#include "command/budget.h"
 #include "entry/entry.h"
 #include "store/meter.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 /* Members read at once, of all sources together and of one. */
@@ -27,6 +29,21 @@ struct hf_merge_member {
     size_t name_at;
     uint32_t name_len;
 };
+
+bool hf_merge_has_room(struct hf_store *s, struct hf_slice key, uint32_t n_sources, uint64_t *bytes,
+                       struct hf_reply *out)
+{
+    struct hf_items_info info;
+
+    if (n_sources <= 2 || hf_store_level(s) < HF_LEVEL_WORK || !hf_store_items_info(s, key, &info))
+        return true;
+    *bytes += 2 * (uint64_t)info.longest; /* buffers grow by doubling */
+    if (*bytes <= BATCHES_BYTES || *bytes <= hf_budget_of(s).bytes)
+        return true;
+    hf_reply_errorf(out, HF_ERR_BUDGET " (%" PRIu64 " bytes) for the longest member of each key",
+                    hf_budget_of(s).bytes);
+    return false;
+}
 
 static bool keep_member(void *data, const struct hf_item *item)
 {

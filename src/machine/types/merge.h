@@ -5,6 +5,7 @@
 
 #include "base/buf.h"
 #include "store/items.h"
+#include "value/reply.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -35,6 +36,10 @@ struct hf_merge {
     uint64_t position;
 };
 
+/* A merge holds a copy of one member of each source, however long. Call this for each key beforehand, with *bytes = 0
+ * at first. Returns false, with the error in out, if the copies could exceed apply-memory. */
+bool hf_merge_has_room(struct hf_store *s, struct hf_slice key, uint32_t n_sources, uint64_t *bytes,
+                       struct hf_reply *out);
 /* Visits each member of the union. Calls `add` (may be NULL) for each source that has the member, in source order, and
  * then `end`, which returns false to stop. */
 void hf_merge_union(struct hf_merge *m, void (*add)(void *data, uint32_t source, double score),

@@ -86,10 +86,12 @@ static bool show(void *data, struct hf_slice name)
 /* All keys hold sets or nothing; false with the error in out. */
 static bool may_read(struct hf_read_ctx *cx, const struct hf_slice *keys, uint32_t n, struct hf_reply *out)
 {
+    uint64_t bytes = 0;
     bool is_there;
 
     for (uint32_t i = 0; i < n; i++)
-        if (!hf_items_may_read(cx, HF_TYPE_SET, keys[i], out, &is_there))
+        if (!hf_items_may_read(cx, HF_TYPE_SET, keys[i], out, &is_there) ||
+            !hf_merge_has_room(cx->store, keys[i], n, &bytes, out))
             return false;
     return true;
 }
@@ -198,6 +200,7 @@ static void apply_store(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     struct kept kept = {.collector = hf_collector_of(cx->store)};
     struct algebra a = {.store = cx->store, .kind = kind, .n_keys = n, .cb = keep, .data = &kept};
     bool may = true, is_there;
+    uint64_t bytes = 0;
 
     in->failed = in->failed || n == 0;
     if (!hf_reader_done(in) || !hf_apply_may_replace(cx, to, out))
@@ -205,7 +208,8 @@ static void apply_store(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     a.keys = keys = hf_calloc(n + 1, sizeof keys[0]);
     for (uint32_t i = 0; i < n && may; i++) {
         keys[i] = hf_read_slice(&all);
-        may = hf_items_may_apply(cx, HF_TYPE_SET, keys[i], out, &is_there);
+        may = hf_items_may_apply(cx, HF_TYPE_SET, keys[i], out, &is_there) &&
+              hf_merge_has_room(cx->store, keys[i], n, &bytes, out);
     }
     if (may) {
         run(&a);

@@ -198,6 +198,7 @@ static bool may_use(struct hf_store *store, struct source *s, const struct hf_ro
 static bool open_sources(struct hf_read_ctx *cx, struct algebra *a, const struct hf_args *args, const struct options *o,
                          struct hf_reply *out)
 {
+    uint64_t bytes = 0;
     struct hf_row row;
 
     a->store = cx->store;
@@ -209,7 +210,8 @@ static bool open_sources(struct hf_read_ctx *cx, struct algebra *a, const struct
         s->key = args->at[o->keys_at + i];
         s->weight = weight_of(o, args, i);
         s->place = i;
-        if (hf_read_peek(cx, s->key, &row) && !may_use(cx->store, s, &row, out))
+        if (hf_read_peek(cx, s->key, &row) &&
+            (!may_use(cx->store, s, &row, out) || !hf_merge_has_room(cx->store, s->key, a->n_sources, &bytes, out)))
             return false;
     }
     return true;
@@ -347,6 +349,7 @@ static int plan_zdiffstore(struct hf_plan *plan, const struct hf_args *args)
 static bool read_sources(struct hf_apply_ctx *cx, struct hf_reader *in, struct algebra *a, struct hf_reply *out)
 {
     struct hf_reader all = *in;
+    uint64_t bytes = 0;
     struct hf_row row;
 
     for (uint32_t i = 0; i < a->n_sources && !in->failed; i++) {
@@ -363,7 +366,8 @@ static bool read_sources(struct hf_apply_ctx *cx, struct hf_reader *in, struct a
         s->key = hf_read_slice(&all);
         s->weight = hf_payload_double(&all);
         s->place = i;
-        if (hf_store_peek(cx->store, s->key, &row) && !may_use(cx->store, s, &row, out))
+        if (hf_store_peek(cx->store, s->key, &row) &&
+            (!may_use(cx->store, s, &row, out) || !hf_merge_has_room(cx->store, s->key, a->n_sources, &bytes, out)))
             return false;
     }
     return true;
