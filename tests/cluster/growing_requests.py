@@ -266,6 +266,10 @@ himport|set: < HIMPORT PREPARE f [ <new> ] ; HIMPORT SET <key> f [ 1 ]
 hf.txn: ATOMIC IF <count> [ VALUE <key> != <word> ] THEN <count> [ 3 APPEND <key> 1 ]
 hf.read: session MGET [ <key> ]
 hf.wait: 1
+config|get: maxmemory
+config|get: [ <pattern> ]
+command|list: FILTERBY ACLCAT read
+command|list: FILTERBY PATTERN <class>
 hf.watch: <key> PREFIX LIST
 hf.watch: <key> PREFIX FROM 1
 hf.once: <session> 1 MSET [ <key> 1 ]
@@ -297,6 +301,7 @@ EXEMPT = {
 # Templates whose work on the loop thread counts no steps, and the limit that bounds it instead.
 BOUNDED = {
     r"^hf.watch .* FROM ": "watch-history",
+    r"^(config.get|command.list) .*<(pattern|class)>": "INQUIRY_WORDS_MAX and INQUIRY_BYTES_MAX",
     r"^swapdb .* on watchers": "client-output-buffer-limit, because it sends a message for each watch",
     r"^client.tracking .*\[PREFIX": "HF_TRACKING_PREFIXES_MAX, which are compared with each other",
 }

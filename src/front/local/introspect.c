@@ -495,6 +495,7 @@ static void local_list(struct hf_local_ctx *cx, const struct hf_args *args, stru
     size_t mark;
     uint32_t n = 0;
 
+    (void)cx;
     if (args->n == 5 && hf_arg_is(args, 2, "FILTERBY")) {
         by_module = hf_arg_is(args, 3, "MODULE");
         by_category = hf_arg_is(args, 3, "ACLCAT");
@@ -504,8 +505,6 @@ static void local_list(struct hf_local_ctx *cx, const struct hf_args *args, stru
         hf_reply_error(out, HF_ERR_SYNTAX);
         return;
     }
-    if (by_pattern && !hf_local_may_match(cx, args, 4, out))
-        return;
     mark = hf_reply_begin(out, HF_REPLY_ARRAY);
     for (uint16_t id = 0; id < hf_command_count() && !by_module; id++) {
         const struct hf_command *row = hf_command_at(id);

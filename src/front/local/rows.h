@@ -27,10 +27,6 @@ extern const struct hf_command hf_subcommands_command[];
 
 /* COMMAND without a subcommand (introspect.c). */
 void hf_local_command(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out);
-/* For commands that match the patterns from args[first] on with hundreds of names, on the loop thread. Returns false,
- * with the error in out, if they are too much for a tenant (server.c). */
-bool hf_local_may_match(const struct hf_local_ctx *cx, const struct hf_args *args, uint32_t first,
-                        struct hf_reply *out);
 /* INFO and MEMORY STATS (info.c). */
 void hf_read_memory_stats(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 void hf_read_info(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);

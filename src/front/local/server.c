@@ -75,30 +75,11 @@ static void tell_tenant(void *arg, const char *name, const char *value)
             tell_config(arg, name, value);
 }
 
-#define TENANT_PATTERNS_MAX      64u
-#define TENANT_PATTERN_BYTES_MAX 1024u /* together */
-
-bool hf_local_may_match(const struct hf_local_ctx *cx, const struct hf_args *args, uint32_t first, struct hf_reply *out)
-{
-    uint64_t bytes = 0;
-
-    for (uint32_t i = first; i < args->n; i++)
-        bytes += args->at[i].len;
-    if (cx->client->realm == 0 || (args->n - first <= TENANT_PATTERNS_MAX && bytes <= TENANT_PATTERN_BYTES_MAX))
-        return true;
-    hf_reply_errorf(out, "ERR this command accepts %u patterns with %u bytes together", TENANT_PATTERNS_MAX,
-                    TENANT_PATTERN_BYTES_MAX);
-    return false;
-}
-
 static void local_config_get(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     struct config_list list = {.client = cx->client, .out = out};
-    size_t mark;
+    size_t mark = hf_reply_begin(out, HF_REPLY_MAP);
 
-    if (!hf_local_may_match(cx, args, 2, out))
-        return;
-    mark = hf_reply_begin(out, HF_REPLY_MAP);
     for (uint32_t i = 2; i < args->n; i++)
         cx->ops->config_get(cx->ops->data, args->at[i], cx->client->realm != 0 ? tell_tenant : tell_config, &list);
     hf_reply_end(out, mark, list.n);

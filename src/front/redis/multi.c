@@ -600,7 +600,7 @@ static void run_queued_local(struct hf_net_conn *c, const struct hf_net_txn *txn
 /* LOCAL commands count no steps, and the loop thread serves nobody else meanwhile. A short transaction is exempt, so
  * that a busy machine cannot make it fail. */
 #define TENANT_LOCAL_MS_MAX 200u
-#define TENANT_LOCAL_MIN    16u
+#define TENANT_LOCAL_MIN    8u
 
 /* The array with all answers: those of LOCAL commands, which run now, and the others from `in`. */
 static void splice(struct hf_net_conn *c, const struct hf_net_txn *txn, struct hf_reader *in, struct hf_reply *out)
