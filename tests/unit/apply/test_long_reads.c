@@ -151,7 +151,7 @@ START_TEST(test_a_swap_or_a_close_ends_the_reads_of_both_readers)
     begin_busy_accounts(2);
     if (_i == 1) {
         hf_state_swap(w.st, &swap);
-        RUN_UNTIL(swap.data == NULL && w.n_answered >= 2);
+        RUN_UNTIL(swap.data == NULL); /* a read that has left the old store may restart on the new one */
     }
     close_world();
     for (unsigned i = 0; i < w.n_reads; i++)

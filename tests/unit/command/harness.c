@@ -198,6 +198,7 @@ static bool debug_allowed(void *data)
 
 #define CACHE_BYTES     (1u << 20)
 #define SWEPT_STEPS_MAX 5000u
+#define SWEPT_WORK_MAX  20000u /* a command with more is too slow to be repeated for each limit */
 
 static struct hf_store *open_store(const char *dir, const char *name, uint64_t cache_bytes, struct hf_stats *stats)
 {
@@ -416,7 +417,7 @@ void harness_close(struct harness *h)
     for (size_t i = 0; i < h->n_log; i++)
         hf_log_entry_unref(h->log[i]);
     hf_free(h->log);
-    hf_free(h->reply_sums);
+    hf_free(h->results);
     for (size_t i = 0; i < HARNESS_CLIENTS; i++) {
         hf_client_drop_fieldsets(&h->clients[i]);
         hf_free(h->clients[i].name);
@@ -514,6 +515,7 @@ static uint32_t apply_entry(struct hf_store *s, uint64_t realm, const struct hf_
 
 static void append_entry(struct harness *h, struct hf_entry_writer *w, struct hf_reply *out)
 {
+    uint64_t work = hf_store_work(h->store);
     struct hf_log_entry *e;
 
     if (h->offset_ms != 0)
@@ -522,9 +524,10 @@ static void append_entry(struct harness *h, struct hf_entry_writer *w, struct hf
     e->index = hf_store_meta(h->store)->applied_index + 1;
     e->term = 1;
     h->log = hf_realloc(h->log, (h->n_log + 1) * sizeof(h->log[0]));
-    h->reply_sums = hf_realloc(h->reply_sums, (h->n_log + 1) * sizeof(h->reply_sums[0]));
+    h->results = hf_realloc(h->results, (h->n_log + 1) * sizeof(h->results[0]));
     hf_entry_writer_free(w);
-    h->reply_sums[h->n_log] = apply_entry(h->store, h->realm, e, false, out);
+    h->results[h->n_log].reply_sum = apply_entry(h->store, h->realm, e, false, out);
+    h->results[h->n_log].is_swept = hf_store_work(h->store) - work <= SWEPT_WORK_MAX;
     h->log[h->n_log++] = e;
 }
 
@@ -545,10 +548,10 @@ static void check_replay(struct harness *h, bool is_discarding, uint64_t cache_b
     struct hf_reply out = {.discard = is_discarding};
 
     for (size_t i = 0; i < h->n_log; i++) {
-        uint32_t sum = apply_entry(again, h->realm, h->log[i], !is_discarding, &out);
+        uint32_t sum = apply_entry(again, h->realm, h->log[i], !is_discarding && h->results[i].is_swept, &out);
 
         /* A node that answers nobody applies the same; one that answers gives the same bytes. */
-        ck_assert_uint_eq(sum, is_discarding ? 0 : h->reply_sums[i]);
+        ck_assert_uint_eq(sum, is_discarding ? 0 : h->results[i].reply_sum);
     }
     ck_assert_mem_eq(hf_store_meta(again)->digest, hf_store_meta(h->store)->digest, 16);
     ck_assert_mem_eq(hf_store_meta(again)->history, hf_store_meta(h->store)->history, 16);

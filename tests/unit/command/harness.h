@@ -27,7 +27,10 @@ struct harness {
     uint64_t realm; /* in which the commands that tenants may use run; 0 = the root */
     struct hf_log_entry **log;
     size_t n_log;
-    uint32_t *reply_sums; /* of each entry */
+    struct {
+        uint32_t reply_sum;
+        bool is_swept; /* the replay stops its commands at every step */
+    } *results;        /* of each entry */
     struct hf_plan plan;
     bool interrupts_reads; /* each read is first stopped by the meter at every step */
     uint32_t n_ticks;      /* requested by reads */
