@@ -44,7 +44,7 @@ struct hf_idle {
     uint64_t dialed_ms, heard_ms, waits_since_ms;
     bool has_answer;
     enum hf_located_code joining; /* why the last JOIN was sent */
-    uint64_t alive_ms;            /* as in struct hf_claim */
+    uint64_t alive_ms;            /* as in struct hf_idle_claim */
     bool is_claim_abandoned;
 
     struct hf_worker worker;

@@ -33,7 +33,7 @@ struct hf_saving {
 };
 
 /* See claim.c. */
-struct hf_claim {
+struct hf_idle_claim {
     bool is_lost; /* the directory is damaged, and the identity in memory differs from the file */
     bool is_active, has_answer, is_granted, is_abandoned;
     uint64_t old_id;      /* 0 = unknown */
@@ -133,7 +133,7 @@ struct hf_membership {
     struct hf_peers_events peers_events;
     struct hf_disowner disowner;
     bool is_shut_out; /* this node is not a member, and a formed member has refused it */
-    struct hf_claim claim;
+    struct hf_idle_claim claim;
     struct hf_damage damage;
     struct hf_spares spares;
     struct hf_roster roster;
