@@ -69,7 +69,7 @@ void hf_hrana_conn_count_memory(struct hf_hrana_conn *c)
 {
     const struct hf_hrana_call *call = c->call;
 
-    c->call_bytes = call != NULL ? call->pipeline_bytes + call->reply.len + call->out.len : 0;
+    c->call_bytes = call != NULL ? call->pipeline_bytes + call->reply.cap + call->out.cap : 0;
     if (call != NULL && call->dump != NULL)
         c->call_bytes += hf_hrana_dump_bytes(call->dump);
     if (c->is_complete || c->is_last)
@@ -116,7 +116,9 @@ static void on_close(struct hf_stream *s, int rc)
     leave(c);
     hf_account_close(&c->account);
     c->stream = NULL;
-    if (!c->has_job)
+    if (c->is_job_waiting) /* its results count for nobody now, so they must not wait for their turn */
+        hf_fair_remove(&c->front->jobs, &c->in_jobs);
+    if (!c->has_job || c->is_job_waiting)
         free_conn(c);
 }
 
@@ -269,6 +271,7 @@ static void submit_next(struct hf_hrana *h)
         return;
     hf_fair_remove(&h->jobs, &c->in_jobs);
     hf_fair_end_turn(&h->jobs, c->job_user);
+    c->is_job_waiting = false;
     h->job_count++;
     hf_worker_submit(env_of(c), &h->worker, &c->job);
 }
@@ -280,16 +283,18 @@ static void on_job_done(struct hf_job *job)
     c->has_job = false;
     c->front->job_count--;
     submit_next(c->front);
-    if (c->stream == NULL)
+    if (c->stream == NULL) {
         free_conn(c);
-    else if (c->state != HF_HRANA_CLOSED)
+    } else if (c->state != HF_HRANA_CLOSED) {
         env_of(c)->post(env_of(c), &c->task);
+        hf_hrana_conn_count_memory(c);
+    }
 }
 
 void hf_hrana_conn_work(struct hf_hrana_conn *c, void (*work)(struct hf_hrana_call *call), hf_hrana_stage *then)
 {
     c->then = then;
-    c->has_job = true;
+    c->has_job = c->is_job_waiting = true;
     c->work = work;
     c->job = (struct hf_job){.data = c, .run = run_job, .done = on_job_done};
     c->job_user = user_of(c);
