@@ -254,5 +254,33 @@ def test_r870_the_commands_of_the_node_are_bounded():
         assert "can take 200 ms together" in str(replies[-1])
 
 
+def test_r870_slow_commands_of_the_node_make_only_their_tenant_wait():
+    with Cluster(1) as c:
+        node = c.node(1)
+        conn, other = tenant(node, "a"), tenant(node, "b")
+        for _ in range(200):
+            conn.send("COMMAND", "LIST", "FILTERBY", "PATTERN", "*[" + "#" * 2000 + "]")
+        node.wait_log("rule=slow-commands")
+        assert other.call("SET", "k", 1) == "OK"
+        assert "user=b" not in "".join(line for line in node.log_text().splitlines() if "slow-commands" in line)
+
+
+def test_r870_a_burst_of_watches_cannot_search_the_history_for_long():
+    with Cluster(1) as c:
+        node = c.node(1)
+        conn = tenant(node, "a")
+        first = conn.call("HF.WATCH", "absent")
+        conn = login(node, "a")
+        for _ in range(10):
+            conn.call("EVAL", FILL, 0, 100000)
+        watchers = [login(node, "a") for _ in range(400)]
+        node.pause()
+        for watcher in watchers:
+            for _ in range(16):
+                watcher.send("HF.WATCH", "absent", "FROM", first)
+        node.resume()
+        assert any("OVERLOADED" in str(watcher.read()) for _ in range(16) for watcher in watchers)
+
+
 if __name__ == "__main__":
     run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])

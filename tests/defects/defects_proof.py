@@ -17,3 +17,8 @@ defect("unpacking-is-free", "R871", "RESTORE counts no steps for validating a co
        ("src/machine/dump/dump.c", "if (!hf_store_charge(cx->store, ITEM_STEPS",
         "if (!$unpacking-is-free && !hf_store_charge(cx->store, ITEM_STEPS"),
        case=SAMPLE)
+
+defect("slow-commands-are-free", "R870", "a tenant's slow commands take any share of the loop thread",
+       ("src/front/client/throttle.c", "ns >= SLOW_NS_MIN && l->user != NULL",
+        "!$slow-commands-are-free && ns >= SLOW_NS_MIN && l->user != NULL"),
+       case="cluster/tenant_limits test_r870_slow_commands_of_the_node_make_only_their_tenant_wait")

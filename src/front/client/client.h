@@ -17,6 +17,7 @@
 #define HF_CLIENT_CLIENT_H
 
 #include "acl/rights.h"
+#include "acl/tenants.h"
 #include "audit/audit.h"
 #include "base/env.h"
 #include "base/list.h"
@@ -365,7 +366,9 @@ enum hf_traffic {
 /* A front need not call the functions below while this is false. */
 static inline bool hf_login_is_limited(const struct hf_login *l)
 {
-    return l->user != NULL && l->user->is_limited && l->client->authenticated;
+    return l->user != NULL &&
+           (l->user->is_limited || (l->user->tenant != NULL && l->user->tenant->busy_until_ns != 0)) &&
+           l->client->authenticated;
 }
 /* Counts a request and returns true, or returns false if it has to wait. In that case on_admitted is called later, and
  * the front presents the same request again. The callback must only schedule that. */
@@ -377,6 +380,10 @@ static inline bool hf_login_is_throttled(const struct hf_login *l)
 void hf_login_count_reply(struct hf_login *l, enum hf_traffic traffic, uint64_t bytes);
 /* Returns the time until the user's allowance has room for another request of this kind. */
 uint64_t hf_login_throttle_ms(struct hf_login *l, enum hf_traffic traffic);
+/* Counts work that a request has done on the loop thread. A tenant that exceeds its share of that thread waits. */
+void hf_login_count_time(struct hf_login *l, uint64_t ns);
+/* Reports whether requests that were already in flight have taken the tenant far beyond that share. */
+bool hf_login_is_far_over_time(const struct hf_login *l);
 
 /* ---- the audit log -------------------------------------------------------------------------------- */
 

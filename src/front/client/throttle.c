@@ -5,7 +5,8 @@
  * requests wait. Connections wait in a queue with one request each, so they take turns. A request is counted only when
  * it starts, so one that is withdrawn leaves no debt.
  *
- * A request of a tenant's user passes the queue of the user, and then that of the tenant. */
+ * A request of a tenant's user passes the queue of the user, and then that of the tenant. There it also waits while the
+ * tenant's slow commands have had more than their share of the loop thread, whose work no steps count (R870). */
 #include "client/internal.h"
 
 #include "base/log.h"
@@ -19,6 +20,11 @@
 /* Waiting requests notice a change of the limits within this time. */
 #define RECHECK_MS 100u
 #define LOG_MS     60000u
+/* Slow commands get a quarter of the loop's time, and half a second at once. */
+#define SLOW_NS_MIN   200000u
+#define TIME_PARTS    4u
+#define TIME_BURST_MS 2000u
+#define MS_NS         UINT64_C(1000000)
 
 struct bucket {
     int64_t rate; /* 0 = no limit */
@@ -70,6 +76,12 @@ static uint64_t ms_until_room(const struct bucket *b)
 
 /* ---- queues --------------------------------------------------------------------------------------- */
 
+/* The time by which a tenant is ahead of its share of the loop thread. */
+static uint64_t owed_ms(const struct hf_rights_tenant *t, uint64_t now_ms)
+{
+    return t != NULL && t->busy_until_ns / MS_NS > now_ms ? t->busy_until_ns / MS_NS - now_ms : 0;
+}
+
 static void refill(struct hf_throttle_queue *q)
 {
     uint64_t now_ms = q->clients->env->boot_ms(q->clients->env);
@@ -78,13 +90,16 @@ static void refill(struct hf_throttle_queue *q)
     fill(&q->requests, (int64_t)rates->requests, now_ms - q->filled_ms);
     fill(&q->bytes, q->counts_bytes ? (int64_t)rates->bytes : 0, now_ms - q->filled_ms);
     q->filled_ms = now_ms;
+    if (q->tenant != NULL && owed_ms(q->tenant, now_ms) == 0)
+        q->tenant->busy_until_ns = 0;
 }
 
 static uint64_t delay_ms(const struct hf_throttle_queue *q)
 {
     uint64_t requests_ms = ms_until_room(&q->requests), bytes_ms = ms_until_room(&q->bytes);
+    uint64_t rates_ms = requests_ms > bytes_ms ? requests_ms : bytes_ms, time_ms = owed_ms(q->tenant, q->filled_ms);
 
-    return requests_ms > bytes_ms ? requests_ms : bytes_ms;
+    return time_ms > TIME_BURST_MS + rates_ms ? time_ms - TIME_BURST_MS : rates_ms;
 }
 
 static void count(struct hf_throttle_queue *q, uint64_t requests, uint64_t bytes)
@@ -171,7 +186,10 @@ static void start_waiting(struct hf_login *l, struct hf_throttle_queue *q, uint6
                 q->user != NULL ? "requests are delayed, because their user exceeds a rate limit"
                                 : "requests are delayed, because their tenant exceeds a rate limit",
                 "user=%.*s rule=%s addr=%s", (int)l->user->name_len, (const char *)l->user->name,
-                ms_until_room(&q->bytes) != 0 ? "byte-rate" : "request-rate", l->client->addr);
+                ms_until_room(&q->bytes) != 0      ? "byte-rate"
+                : ms_until_room(&q->requests) != 0 ? "request-rate"
+                                                   : "slow-commands",
+                l->client->addr);
 }
 
 static struct hf_throttle_queue *queue_of(struct hf_clients *clients, struct hf_rights_user *user,
@@ -250,6 +268,22 @@ uint64_t hf_login_throttle_ms(struct hf_login *l, enum hf_traffic traffic)
     own_ms = delay_ms(refilled_queue(l, traffic));
     shared_ms = l->user->tenant != NULL ? delay_ms(tenants_queue(l, traffic)) : 0;
     return own_ms > shared_ms ? own_ms : shared_ms;
+}
+
+void hf_login_count_time(struct hf_login *l, uint64_t ns)
+{
+    struct hf_rights_tenant *t = ns >= SLOW_NS_MIN && l->user != NULL ? l->user->tenant : NULL;
+    uint64_t started_ns;
+
+    if (t == NULL)
+        return;
+    started_ns = l->clients->env->boot_ns(l->clients->env) - ns;
+    t->busy_until_ns = (t->busy_until_ns > started_ns ? t->busy_until_ns : started_ns) + TIME_PARTS * ns;
+}
+
+bool hf_login_is_far_over_time(const struct hf_login *l)
+{
+    return l->user != NULL && owed_ms(l->user->tenant, l->clients->env->boot_ms(l->clients->env)) > 2 * TIME_BURST_MS;
 }
 
 /* ---- several shards ------------------------------------------------------------------------------- */

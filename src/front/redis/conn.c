@@ -257,6 +257,7 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
         outcome = hf_net_login_is_excess(c, command, reply) ? HF_OUTCOME_OVERLOADED : check_login(c, reply);
     duration_us = (net->env->boot_ns(net->env) - started_ns) / 1000;
     hf_histogram_record(stats->duration_us, duration_us);
+    hf_login_count_time(&c->login, duration_us * 1000);
     hf_load_count(net->config.load, c->login.user, c->client.realm, command, args, reply->buf.len, duration_us * 1000);
     if (!(command->flags & HF_CMD_NO_AUTH)) /* which have passwords */
         hf_net_slowlog_note(c, args, duration_us);
@@ -465,6 +466,9 @@ static bool is_listening(const struct hf_net_conn *c)
     return c->notify.n_subscriptions != 0 && c->client.protocol == 2;
 }
 
+/* Each may search the whole history, and its time is counted only when it is answered. */
+#define TENANT_WATCHES_IN_FLIGHT 16u
+
 /* Changes of subscriptions can be pipelined while their replies are held (notify/report.c). Any other command waits for
  * them, so that it sees the new counts. */
 static bool must_wait_for_answers(const struct hf_net_conn *c, const struct hf_command *command)
@@ -472,6 +476,8 @@ static bool must_wait_for_answers(const struct hf_net_conn *c, const struct hf_c
     if ((command->flags & HF_CMD_LOCAL) != 0 && command->channels != HF_CHANNELS_NONE)
         return c->in_flight != 0;
     if ((command->flags & HF_CMD_NO_AUTH) != 0 && hf_login_may_change_realm(&c->login))
+        return true;
+    if (command->special == HF_SPECIAL_LISTEN && c->client.realm != 0 && c->in_flight >= TENANT_WATCHES_IN_FLIGHT)
         return true;
     return (command->flags & HF_CMD_FRAMING) != 0 || command == c->net->sync || c->notify.awaited.is_held;
 }

@@ -260,6 +260,27 @@ static void accept_absent_library(struct hf_reply *reply)
     hf_reply_ok(reply);
 }
 
+/* Many connections can have a watch in flight before the first search of the history is counted. */
+static struct hf_notify_subscription *open_watch(struct hf_net_conn *c, const struct hf_args *words,
+                                                 struct hf_dispatch_req *req)
+{
+    if (!hf_login_is_far_over_time(&c->login) || hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) == HF_REPLY_ERROR)
+        return hf_notify_watch_open(&c->notify, words, &req->reply);
+    req->reply.buf.len = 0;
+    req->outcome = HF_OUTCOME_OVERLOADED;
+    hf_reply_error(&req->reply, "OVERLOADED the tenant starts too many watches at once; retry");
+    return NULL;
+}
+
+static void begin_watch(struct hf_net_conn *c, struct hf_notify_subscription *watch)
+{
+    struct hf_env *env = c->net->env;
+    uint64_t started_ns = env->boot_ns(env);
+
+    hf_notify_watch_begin(watch);
+    hf_login_count_time(&c->login, env->boot_ns(env) - started_ns);
+}
+
 static void on_answer(struct hf_dispatch_req *req)
 {
     struct hf_net_request *request = HF_CONTAINER_OF(req, struct hf_net_request, req);
@@ -289,7 +310,7 @@ static void on_answer(struct hf_dispatch_req *req)
     if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_PUBLISH)
         hf_notify_count_receivers(c->net->notify, &words, &req->reply);
     else if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_LISTEN)
-        watch = hf_notify_watch_open(&c->notify, &words, &req->reply);
+        watch = open_watch(c, &words, req);
     /* A larger answer counts at once, smaller ones bring the expectation down bit by bit. */
     if (req->reply.buf.len >= c->answer_bytes)
         c->answer_bytes = req->reply.buf.len;
@@ -313,7 +334,7 @@ static void on_answer(struct hf_dispatch_req *req)
     c->held_bytes += held_bytes_of(request);
     hf_net_requests_encode(c, false);
     if (watch)
-        hf_notify_watch_begin(watch);
+        begin_watch(c, watch);
     check_limit(c);
     hf_net_conn_mark(c);
 }

@@ -16,6 +16,7 @@ struct hf_rights_tenant {
     struct hf_list users;         /* private */
     struct hf_list logins;        /* maintained by the fronts (client/realm.c) */
     struct hf_throttle *throttle; /* as in hf_rights_user */
+    uint64_t busy_until_ns;       /* maintained by client/throttle.c; 0 = it owes the loop thread no time */
     struct acl_owners *owners;    /* private */
     uint64_t changed;             /* the era of its last change */
     uint32_t n_holders, n_connections;

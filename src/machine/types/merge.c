@@ -38,7 +38,7 @@ bool hf_merge_has_room(struct hf_store *s, struct hf_slice key, uint32_t n_sourc
     if (n_sources <= 2 || hf_store_level(s) < HF_LEVEL_WORK || !hf_store_items_info(s, key, &info))
         return true;
     *bytes += 2 * (uint64_t)info.longest; /* buffers grow by doubling */
-    if (*bytes <= BATCHES_BYTES || *bytes <= hf_budget_of(s).bytes)
+    if (*bytes <= BATCHES_BYTES || hf_budget_of(s).bytes == 0 || *bytes <= hf_budget_of(s).bytes)
         return true;
     hf_reply_errorf(out, HF_ERR_BUDGET " (%" PRIu64 " bytes) for the longest member of each key",
                     hf_budget_of(s).bytes);
