@@ -16,17 +16,19 @@
 #define RESERVE_BYTES         (256 * MIB)
 #define DIVIDED_BYTES_MIN     (16 * MIB) /* of the default state-memory of one of several processes */
 #define REPLIES_BYTES_MIN     (64 * MIB) /* a low maxmemory-clients must not discard the usual replies of writes */
-#define MAPPED_BYTES_MIN      (4 << 20)  /* above the usual entries, messages and pieces of redo files */
-#define UNTRIMMED_BYTES_MAX   (32 << 20) /* free at the end of a heap */
+#define MAPPED_BYTES_MIN      (4 * MIB)  /* above the usual entries, messages and pieces of redo files */
+#define UNTRIMMED_BLOCKS_MAX  8          /* of that size, free at the end of a heap */
 
 /* Left to itself, glibc puts blocks of up to 32 MiB among the rows. Each leaves a gap that a few rows make too small
  * for the next one: the pieces of redo files on a node that lags cost 240 MB that way. To set one threshold stops the
- * other from adapting too. */
+ * other from adapting too. Each thread's heap keeps its own peak of smaller blocks, so a small node maps more. */
 void hf_memory_setup(void)
 {
 #ifdef M_MMAP_THRESHOLD
-    mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN);
-    mallopt(M_TRIM_THRESHOLD, UNTRIMMED_BYTES_MAX);
+    int mapped_bytes = (int)hf_min_u64(hf_memory_there(1) / 1024, MAPPED_BYTES_MIN);
+
+    mallopt(M_MMAP_THRESHOLD, mapped_bytes);
+    mallopt(M_TRIM_THRESHOLD, UNTRIMMED_BLOCKS_MAX * mapped_bytes);
 #endif
 }
 
