@@ -768,6 +768,18 @@ struct hf_slice hf_store_read_string(struct hf_store *s, const struct hf_string 
     return hf_slice(s->lent.data + from, n);
 }
 
+bool hf_store_get_unless_long(struct hf_store *s, struct hf_slice key, struct hf_row *row, struct hf_string *out)
+{
+    out->len = 0;
+    return hf_store_get(s, key, row);
+}
+
+void hf_store_read_string_to(struct hf_store *s, const struct hf_string *string, uint64_t from, uint64_t n, uint8_t *to)
+{
+    if (to != NULL && n != 0)
+        memcpy(to, hf_store_read_string(s, string, from, n).ptr, n);
+}
+
 void hf_store_write_string(struct hf_store *s, struct hf_slice key, uint64_t version, uint64_t at,
                            struct hf_slice bytes)
 {
