@@ -84,21 +84,6 @@ def test_a_long_read_stays_in_its_realm_and_scripts_have_less_room():
         assert conn.call("SET", "more", "v") == "OK"
 
 
-def test_read_only_scripts_share_the_steps_of_a_transaction_on_every_node():
-    """R588"""
-    with Cluster(3) as c:
-        node = c.prevent_elections().leader()
-        node.call("CONFIG", "SET", "script-steps", 5000000)
-        create(node, "acme")
-        conn, loop = login(node, "acme"), "for i = 1, 3e6 do end "
-        reads, writes = ("EVAL_RO", loop + "return 1", 0), ("EVAL", loop + "return redis.call('INCR', 'n')", 0)
-        for command in reads, writes:
-            first, second = pipeline(conn, ("MULTI",), reads, command, ("EXEC",))[-1]
-            assert first == 1 and "5000000 steps" in str(second)
-        assert conn.call(*writes) == 1
-        c.same_digest()
-
-
 def test_a_read_only_function_of_one_tenant_does_not_affect_another():
     with Cluster(1) as c:
         node = c.settle()

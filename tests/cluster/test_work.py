@@ -159,6 +159,29 @@ def test_an_upgraded_cluster_refuses_nothing_new_until_a_limit_is_set():
         assert stat(node, "apply_steps") == DEFAULT and "apply-steps" not in succeed("status", *server)
 
 
+def test_without_a_limit_read_only_scripts_share_the_steps_of_a_transaction_on_every_node():
+    """R588"""
+    cluster = Cluster(3)
+    new = cluster.nodes[0].binary
+    for node in cluster.nodes:
+        node.binary = old_server(LAST_LEVEL)
+    with cluster as c:
+        c.leader().call("CONFIG", "SET", "script-steps", 5000000)
+        create(c.leader(), "acme")
+        for node in c.nodes:
+            assert node.stop() == 0
+            node.binary = new
+            node.start()
+        c.settle()
+        conn, loop = login(c.prevent_elections().leader(), "acme"), "for i = 1, 3e6 do end "
+        reads, writes = ("EVAL_RO", loop + "return 1", 0), ("EVAL", loop + "return redis.call('INCR', 'n')", 0)
+        for command in reads, writes:
+            first, second = multi(conn, reads, command)
+            assert first == 1 and "5000000 steps" in str(second)
+        assert conn.call(*writes) == 1
+        c.same_digest()
+
+
 def test_the_default_admits_linear_commands_on_250000_elements():
     only_in_full()
     n = 250000
