@@ -30,8 +30,8 @@ class CountedNode(Lockstep):
         self.options, self.has_profiles = options, has_profiles
 
     def build_counter(self) -> list[str]:
-        arch, platform = valgrind_has("--variable=arch"), valgrind_has("--variable=platform")
-        subprocess.run(["cc", "-O2", f"-DVGA_{arch}", "-DVGO_linux", f"-DVGP_{arch}_linux", "-fno-stack-protector",
+        platform = valgrind_has("--variable=platform")
+        subprocess.run(["cc", "-O2", "-fno-stack-protector",
                         "-fno-pie", "-no-pie", "-static", "-nostdlib", "-u", "_start", "-o", self.folder / "counter",
                         f"-Wl,-Ttext-segment={valgrind_has('--variable=valt_load_address')}", HERE / "counter_tool.c",
                         *valgrind_has("--cflags", "--libs").split(), f"-lgcc-sup-{platform}"], check=True)

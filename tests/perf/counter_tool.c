@@ -1,11 +1,21 @@
 /* counter_tool.c: a tool for Valgrind that only counts instructions, several times as fast as Callgrind. It serves the
  * three requests to Callgrind that lockstep_shim.c makes, and its profile has only the total. See lockstep.py. */
+#define VGO_linux 1
+#ifdef __aarch64__
+#define VGA_arm64       1
+#define VGP_arm64_linux 1
+#else
+#define VGA_amd64       1
+#define VGP_amd64_linux 1
+#endif
+
 #include <valgrind/pub_tool_basics.h>
 
 #include <valgrind/callgrind.h>
 #include <valgrind/pub_tool_libcprint.h>
 #include <valgrind/pub_tool_tooliface.h>
-#include <valgrind/pub_tool_vki.h>
+
+#include <fcntl.h>
 
 #define THREADS_MAX 500 /* Valgrind's default */
 
@@ -54,7 +64,7 @@ static void on_create(ThreadId parent, ThreadId thread)
 
 static void write_profile(void)
 {
-    VgFile *f = VG_(fopen)("profile1.total", VKI_O_CREAT | VKI_O_WRONLY | VKI_O_TRUNC, VKI_S_IRUSR | VKI_S_IWUSR);
+    VgFile *f = VG_(fopen)("profile1.total", O_CREAT | O_WRONLY | O_TRUNC, 0600);
 
     VG_(fprintf)(f, "totals: %llu\n", total);
     VG_(fclose)(f);

@@ -92,7 +92,7 @@ struct hf_hrana_conn {
     struct hf_slice words[4];
     uint32_t word_count;
     bool is_sent, has_job;
-    bool is_job_waiting; /* in `jobs` */
+    bool is_job_waiting;     /* in `jobs` */
     enum hf_outcome outcome; /* of the command, with its reply */
     struct hf_buf scratch;
     struct hf_job job;

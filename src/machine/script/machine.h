@@ -50,7 +50,7 @@ struct script_call {
     uint32_t n_keys, n_args;
     uint64_t steps_max;
     bool has_tenants_steps; /* steps_max is the limit of its tenant, not script-steps */
-    uint64_t memory_max; /* limits Lua's heap; unless legacy, also the reply and written_bytes, separately */
+    uint64_t memory_max;    /* limits Lua's heap; unless legacy, also the reply and written_bytes, separately */
     int64_t now_ms;
     uint64_t seed;
     uint32_t level; /* the cluster's feature level */
