@@ -3,7 +3,7 @@ command_harness_lib = static_library('command_harness', files('harness.c', 'harn
   dependencies: [base_dep, check_library_dep])
 command_harness_dep = declare_dependency(link_whole: command_harness_lib, include_directories: include_directories('.'),
   dependencies: [base_dep, entry_dep, resp_dep, local_dep])
-store_model_lib = static_library('store_model', files('fake_hold.c', 'fake_pages.c', 'fake_size.c', 'fake_store.c',
+store_model_lib = static_library('store_model', files('fake_hold.c', 'fake_pages.c', 'fake_size.c', 'fake_store.c', 'fake_strings.c',
   'fake_lease_keys.c', 'fake_realms.c', 'fake_subscribers.c', 'fake_watch.c'), objects: store_lib.extract_objects('users.c'),
   dependencies: [base_dep, check_library_dep])
 command_cases_lib = static_library('command_cases', files('payload.c', 'test_consistency.c', 'test_nest.c', 'test_txn.c',
