@@ -70,6 +70,11 @@ static void remove_at(struct settings *t, unsigned i)
     t->n--;
 }
 
+static uint64_t bit_of(struct hf_slice name)
+{
+    return UINT64_C(1) << (name.len != 0 ? 5 * name.len + name.ptr[name.len - 1] : 0) % 64;
+}
+
 static void insert_at(struct settings *t, unsigned i, struct hf_slice name, struct hf_slice value)
 {
     if (!t->at)
@@ -79,6 +84,7 @@ static void insert_at(struct settings *t, unsigned i, struct hf_slice name, stru
     setting_init(&t->at[i], name, value);
     t->digest[0] += t->at[i].digest[0];
     t->digest[1] += t->at[i].digest[1];
+    t->name_bits |= bit_of(name);
     t->n++;
 }
 
@@ -201,8 +207,8 @@ void hf_store_setting_put(struct hf_store *s, struct hf_slice name, struct hf_sl
 
 bool hf_store_setting_get(struct hf_store *s, struct hf_slice name, struct hf_slice *value)
 {
-    bool is_there;
-    unsigned i = find(&s->settings, name, &is_there);
+    bool is_there = false;
+    unsigned i = s->settings.name_bits & bit_of(name) ? find(&s->settings, name, &is_there) : 0;
 
     if (is_there)
         *value = s->settings.at[i].value;

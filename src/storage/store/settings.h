@@ -44,6 +44,8 @@ struct subscribers {
 struct settings {
     struct setting *at;
     unsigned n;
+    uint64_t
+        name_bits; /* of all names that `at` has ever had. Each request asks for several settings that are not set */
     uint64_t digest[2]; /* sum of the terms, including scripts, subscribers and the head of the SQL pages */
     bool is_changed;    /* since the last freeze */
     struct scripts scripts;
