@@ -45,9 +45,11 @@ static bool grow(struct hf_reply *r, size_t n, bool is_needed)
     return true;
 }
 
+/* A short reply needs no claim, and grows when the bytes are appended. */
 static inline bool has_room(struct hf_reply *r, size_t n)
 {
-    return __builtin_expect(n <= r->buf.cap - r->buf.len, 1) || grow(r, n, true);
+    return __builtin_expect(n <= r->buf.cap - r->buf.len || r->buf.len + n <= HF_CLAIM_FREE_BYTES, 1) ||
+           grow(r, n, true);
 }
 
 void hf_reply_prepare(struct hf_reply *r, size_t n)

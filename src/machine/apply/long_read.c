@@ -60,7 +60,7 @@ static uint64_t now_ns(const struct hf_state *st)
     return st->env->boot_ns(st->env);
 }
 
-static void start_meter(struct run *r)
+static inline void start_meter(struct run *r)
 {
     r->is_metered = r->limit_steps != 0;
     if (r->is_metered)
@@ -68,7 +68,7 @@ static void start_meter(struct run *r)
 }
 
 /* Returns false if the limit has ended the read. */
-static bool stop_meter(struct run *r)
+static inline bool stop_meter(struct run *r)
 {
     if (r->is_metered)
         r->is_exceeded = hf_store_swap_meter(r->st->store, (struct hf_meter){0}).is_exceeded;
