@@ -65,10 +65,13 @@ holdfastd_exe = executable('holdfastd', server_files, supervisor_files, include_
   dependencies: [audit_dep, trace_dep, replica_dep, config_dep, net_dep, kafka_dep, admin_dep, ui_dep, tls_dep, uv_dep,
     hrana_dep, local_dep, threads_dep])
 holdfast_exe = executable('holdfast', tool_main, install: true, link_with: tool_libs, dependencies: tool_deps)
+# `holdfast exec` expects the script beside the library, so building the library also copies it.
+node_script = import('fs').copyfile(extension_node_script, 'holdfast-sqlite.cjs', install: true,
+  install_dir: get_option('libdir'))
 # SQLite keeps pointers into the extension, so it is never unloaded.
 extension_so = shared_library('holdfast-sqlite', extension_preload, link_whole: extension_lib, install: true,
   link_args: ['-Wl,-z,nodelete', '-Wl,-Bsymbolic', '-Wl,--gc-sections', '-Wl,--version-script=' + extension_exports],
-  link_depends: extension_exports, kwargs: extension_options)
+  link_depends: [extension_exports, node_script], kwargs: extension_options)
 static_library('holdfast-sqlite', extension_object, install: true)
 install_headers('include/holdfast/errors.h', 'include/holdfast/sqlite.h', subdir: 'holdfast')
 # The fault harness is a tool of its own, which is installed as well. The tests need what it is made of.

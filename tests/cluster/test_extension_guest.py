@@ -574,5 +574,34 @@ def test_exec_refuses_what_cannot_be_preloaded():
     app.tool("exec", app.write("good", "#!/usr/bin/env sh\n", 0o755))
 
 
+def test_exec_warns_of_a_program_with_its_own_sqlite():
+    """A program with the bytes of the system's library appended stands for one that was linked with them."""
+    app, echo = App(), Path(shutil.which("echo")).read_bytes()
+    sqlite = Path(output("sh", "-c", "ldd $(command -v sqlite3) | grep -o '/.*libsqlite3[.so0]*'").strip()).read_bytes()
+    own, script = app.write("own", echo + sqlite, 0o755), app.write("script", "#!./own\n", 0o755)
+    static = echo[:56] + struct.pack("H", 0) + echo[58:]
+    for words in [own], [script], ["env", "A=1", own], ["nice", "-n", "1", "timeout", "100", script]:
+        done = app.tool("exec", *words, "started")
+        assert "warning: ./own has its own copy" in done.stderr and "libsqlite3" in done.stderr, done
+        assert done.stdout.endswith("started\n"), done
+    assert "-tags libsqlite3" in app.tool("exec", app.write("static", static + sqlite, 0o755), status=126).stderr
+    for words in (["--no-check", own], ["sh", "-c", ":", own], ["env", "echo", own], ["env"], [PYTHON, "-c", ""],
+                  ["sqlite3", "app.db", "SELECT 1"], [HOLDFAST, "--version"],
+                  [app.write("recognizes", echo + b"SQLite format 3\0", 0o755)],
+                  [app.write("loads", echo + sqlite + b"libholdfast-sqlite", 0o755)],
+                  [app.write("node", echo + sqlite + b"%s is not allowed in NODE_OPTIONS", 0o755)]):
+        assert not app.tool("exec", *words).stderr, words
+
+
+def test_exec_adds_its_script_to_the_options_of_node():
+    app = App()
+    tool = shutil.copy(HOLDFAST, app.dir)
+    shutil.copy(LIBRARY, app.dir)
+    words = "exec", "printenv", "NODE_OPTIONS"
+    assert app.tool(*words, program=tool, NODE_OPTIONS="--mine").stdout == "--mine\n"
+    script = shutil.copy(Path(LIBRARY).with_name("holdfast-sqlite.cjs"), app.dir)
+    assert app.tool(*words, program=tool, NODE_OPTIONS="--mine").stdout == f'--require "{script}" --mine\n'
+
+
 if __name__ == "__main__":
     run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])

@@ -5,7 +5,8 @@ const globals = require('globals');
 
 module.exports = [
   js.configs.recommended,
-  { files: ['src/**'], languageOptions: { globals: globals.browser } },
-  { ignores: ['src/**'], languageOptions: { globals: globals.node } },
+  { files: ['src/front/**'], languageOptions: { globals: globals.browser } },
+  { files: ['src/extension/**'], languageOptions: { ecmaVersion: 2017 } }, // it also runs in old versions of Node.js
+  { ignores: ['src/front/**'], languageOptions: { globals: globals.node } },
   { files: ['tests/ui/**'], languageOptions: { globals: globals.browser } }, // functions that the browser evaluates
 ];

@@ -280,6 +280,7 @@ ALLOWED_CALLS = {
 }
 GENERATED_HEADERS = "tests/lint/include"  # substitutes for those of a build
 INCLUDES = [*(f"-Isrc/{layer}" for layer in LAYERS), f"-I{GENERATED_HEADERS}"]
+JS_FILES = (".js", ".cjs", ".mjs")
 FILE_LINES_MAX = 1500
 LINE_CHARS_MAX = 120
 CPPCHECK = "2.10"
@@ -650,17 +651,17 @@ def check_mypy(root):
 def check_eslint(root):
     """New JavaScript, tests included."""
     command = [str(TOP / "tests/lint/node_modules/.bin/eslint"), "--config", str(TOP / "tests/lint/eslint.config.js")]
-    yield from findings_of(root, command, new_files(root, ["."], (".js",)))
+    yield from findings_of(root, command, new_files(root, ["."], JS_FILES))
 
 
 def check_tsc(root):
     """The types of new JavaScript outside tests/, as TypeScript infers them."""
     modules = TOP / "tests/lint/node_modules"
-    paths = [path for path in new_files(root, ["."], (".js",)) if not path.startswith("tests/")]
+    paths = [path for path in new_files(root, ["."], JS_FILES) if not path.startswith("tests/")]
     command = [str(modules / ".bin/tsc"), "--noEmit", "--allowJs", "--checkJs", "--skipLibCheck", "--target", "es2022",
                "--module", "preserve", "--typeRoots", str(modules / "@types"), "--types", "node"]
     for line in findings_of(root, command, paths):
-        imported = re.match(r"(\S+\.js)\(\d+,\d+\): ", line)
+        imported = re.match(r"(\S+\.[cm]?js)\(\d+,\d+\): ", line)
         if not line.startswith(" ") and (not imported or imported[1] in paths):
             yield line
 

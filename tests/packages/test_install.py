@@ -21,7 +21,7 @@ BUILD = next((word.removeprefix("--build=") for word in sys.argv if word.startsw
 # What each option brings, below the prefix.
 PARTS = {
     None: ["bin/holdfast", "bin/holdfastd", "include/holdfast/errors.h", "include/holdfast/sqlite.h",
-           "lib/libholdfast-sqlite.a", "lib/libholdfast-sqlite.so"],
+           "lib/holdfast-sqlite.cjs", "lib/libholdfast-sqlite.a", "lib/libholdfast-sqlite.so"],
     "jepsen": ["bin/holdfast-jepsen", "lib/holdfast/libholdfast_clock.so", "lib/holdfast/libholdfast_disk.so",
                "lib/holdfast/libholdfast_undo.so"],
     "systemd": ["lib/systemd/system/holdfast.service", "lib/sysusers.d/holdfast.conf"],
@@ -122,6 +122,8 @@ def test_exec_finds_the_extension():
     here = installation()
     found = run(here.path("bin/holdfast"), "exec", "--no-check", "printenv", "LD_PRELOAD")
     assert found.strip() == os.path.realpath(here.path("lib/libholdfast-sqlite.so")), found
+    found = run(here.path("bin/holdfast"), "exec", "--no-check", "printenv", "NODE_OPTIONS")
+    assert os.path.realpath(here.path("lib/holdfast-sqlite.cjs")) in found, found
 
 
 def test_service():

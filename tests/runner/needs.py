@@ -67,6 +67,8 @@ NEEDS = {
                            "php-laravel-framework default-jdk-headless libxerial-sqlite-jdbc-java golang-go "
                            "golang-github-mattn-go-sqlite3-dev"),
     "better-sqlite3": Need("nodejs npm g++ make", "get_better_sqlite3", 60, 55),
+    "node": conda("node", "nodejs=26", CURRENT_NODE="bin/node"),
+    "better-sqlite3-13": npm("tests/clients/extension/node-current", "--ignore-scripts"),
     "compilers": Need("clang libclang-rt-dev g++"),
     "linters": npm("tests/lint", packages="clang-format clang-tidy cppcheck flake8 mypy mkdocs libpq-dev"),
     "man": Need("man-db zsh"),

@@ -46,6 +46,7 @@ extension_options = {
 extension_lib = static_library('hf_extension', sources, pic: true, override_options: ['b_lto=false'],
   c_args: ['-fno-lto', '-ffunction-sections', '-fdata-sections'], kwargs: extension_options)
 extension_preload = files('preload.c')
+extension_node_script = files('node.cjs')
 extension_exports = meson.current_source_dir() / 'exports.map'
 
 # The static library has one object, whose only global symbol is the entry point.

@@ -13,7 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define LIBRARY "libholdfast-sqlite.so"
+#define LIBRARY     "libholdfast-sqlite.so"
+#define NODE_SCRIPT "holdfast-sqlite.cjs"
 #ifndef HF_LIBRARY_DIR /* the build defines both */
 #define HF_LIBRARY_DIR      "/usr/lib"
 #define HF_LIBRARY_FROM_BIN "../lib"
@@ -33,10 +34,10 @@ static void print_help(void)
 {
     printf(
         "usage: holdfast exec [options] [--] PROGRAM [ARGUMENT...]\n\n"
-        "Runs a program with the SQLite extension. If the program or its children use the system's SQLite, they\n"
-        "open a database of the cluster through a link (see holdfast database link), or as\n"
-        "file:NAME?vfs=holdfast. A driver with its own SQLite must load " LIBRARY ", whose path is\n"
-        "in HOLDFAST_SQLITE_LIBRARY.\n\n"
+        "Runs a program with the SQLite extension. If the program or its children use the system's SQLite,\n"
+        "better-sqlite3 or node:sqlite, they open a database of the cluster through a link (see holdfast database\n"
+        "link), or as file:NAME?vfs=holdfast. Any other copy of SQLite must load " LIBRARY ", whose\n"
+        "path is in HOLDFAST_SQLITE_LIBRARY. A program that contains such a copy is started after a warning.\n\n"
         "The program gets the connection options as variables, but never the password or key of\n" HF_SERVICE_SETTINGS
         ". It is not started if it cannot be preloaded, if the directories have no link, or if the\n"
         "cluster refuses the login or all linked databases. If the cluster is unavailable, it is started after a\n"
@@ -84,8 +85,53 @@ static void append_to_variable(const char *name, const char *element)
     hf_free(list);
 }
 
+/* Old versions of Node.js do not understand quotes, so only a path that needs them gets them. */
+static void put_node_word(struct hf_buf *options, const char *word)
+{
+    const char *quote = strpbrk(word, " \"") ? "\"" : "";
+
+    hf_buf_printf(options, "%s", quote);
+    for (const char *p = word; *p; p++)
+        hf_buf_printf(options, "%s%c", *quote && strchr("\"\\", *p) ? "\\" : "", *p);
+    hf_buf_printf(options, "%s", quote);
+}
+
+/* With its permission model, Node.js could not read the script, and would not start. */
+static bool restricts_node(char *const *words, const char *options)
+{
+    static const char *const flags[] = {"--permission", "--experimental-permission"};
+
+    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
+        if (options && strstr(options, flags[i]))
+            return true;
+        for (char *const *word = words; *word; word++)
+            if (strcmp(*word, flags[i]) == 0)
+                return true;
+    }
+    return false;
+}
+
+/* The script precedes those of the user, which may open a database. Node.js does not start if a script is absent, as
+ * this one is beside the library of an earlier release. */
+static void export_node_script(const char *library, char *const *words)
+{
+    char *script = hf_asprintf("%.*s" NODE_SCRIPT, (int)(basename(library) - library), library);
+    const char *before = getenv("NODE_OPTIONS");
+    struct hf_buf options = {0};
+
+    hf_buf_printf(&options, "--require ");
+    put_node_word(&options, script);
+    if (before && *before)
+        hf_buf_printf(&options, " %s", before);
+    hf_buf_put_u8(&options, 0);
+    if (access(script, R_OK) == 0 && !restricts_node(words, before))
+        setenv("NODE_OPTIONS", (const char *)options.data, 1);
+    hf_buf_free(&options);
+    hf_free(script);
+}
+
 /* The dynamic linker has no escapes. A space separates the elements of LD_PRELOAD, but not those of its search path. */
-static bool export_library(void)
+static bool export_library(char *const *words)
 {
     char path[PATH_MAX], *name = path;
 
@@ -94,6 +140,7 @@ static bool export_library(void)
     if (strpbrk(path, ":;"))
         return hf_tool_fail(false, "cannot preload %s, because its path contains ':' or ';'", path);
     setenv("HOLDFAST_SQLITE_LIBRARY", path, 1);
+    export_node_script(path, words);
     if (strchr(path, ' ')) {
         name = basename(path);
         name[-1] = 0;
@@ -218,7 +265,7 @@ static bool check_cluster(struct hf_tool *tool, const struct links *links)
 
 /* ---- the command line ------------------------------------------------------------------------------------ */
 
-static int prepare(struct hf_tool *tool, struct links *links, const char *command, bool checks)
+static int prepare(struct hf_tool *tool, struct links *links, char **words, bool checks)
 {
     const char *user = tool->user;
 
@@ -226,9 +273,9 @@ static int prepare(struct hf_tool *tool, struct links *links, const char *comman
     if (!export_links(links) || !hf_tool_default_server(tool))
         return HF_TOOL_USAGE;
     tool->user = user;
-    if (!export_library())
+    if (!export_library(words))
         return HF_TOOL_FAILED;
-    if (checks && !program_can_preload(command))
+    if (checks && !program_check(words))
         return CANNOT_RUN;
     /* A service that root starts may continue as a user who must not have the node's secrets. */
     if (tool->local.has_password)
@@ -247,7 +294,7 @@ static int run(struct hf_tool *tool, struct links *links, char **words, bool che
 
     if (!words[0])
         return hf_tool_fail(HF_TOOL_USAGE, "exec needs a program (try holdfast exec --help)");
-    code = prepare(tool, links, words[0], checks);
+    code = prepare(tool, links, words, checks);
     if (code != HF_TOOL_OK)
         return code;
     signal(SIGPIPE, inherited);

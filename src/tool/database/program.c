@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <link.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -15,6 +16,9 @@
 
 #define INTERPRETERS_MAX 8
 #define HEAD_BYTES       256 /* the kernel reads no more of a script */
+#define REMEDY                                                                                                         \
+    "Use a build that is linked dynamically with the system's SQLite (for Go's mattn/go-sqlite3: -tags libsqlite3), "  \
+    "or make the program load libholdfast-sqlite.so"
 
 union head {
     ElfW(Ehdr) elf;
@@ -121,27 +125,102 @@ static const char *problem_of_format(const char *path, const union head *head)
     return strstr(linker, "ld-musl") ? "uses musl instead of glibc" : NULL;
 }
 
-bool program_can_preload(const char *command)
+static bool contains(struct hf_slice file, const char *text)
 {
-    const char *next = command;
-    union head head = {.text = ""};
-    char path[PATH_MAX];
+    return memmem(file.ptr, file.len, text, strlen(text)) != NULL;
+}
 
-    for (int depth = 0; depth <= INTERPRETERS_MAX && next && find(next, path); depth++) {
-        const char *problem;
+/* A message identifies SQLite in stripped programs, and also where it was translated to Go. The header of its files
+ * would not, because programs that only recognize such files contain that too. */
+static bool has_unreached_sqlite(struct hf_slice file)
+{
+    return contains(file, "malformed database schema (%s)") &&
+           !contains(file, "is not allowed in NODE_OPTIONS") && /* Node.js runs the script of `holdfast exec` */
+           !contains(file, "libholdfast-sqlite") && !contains(file, "HOLDFAST_SQLITE_"); /* it loads the extension */
+}
 
-        read_at(path, 0, head.text, HEAD_BYTES);
-        if (strncmp(head.text, "#!", 2) == 0) {
-            next = interpreter_of(head.text + 2);
-            continue;
-        }
-        problem = problem_of_format(path, &head);
-        if (!problem)
-            problem = problem_of_privileges(path);
-        return !problem || hf_tool_fail(false,
-                                        "cannot preload the extension into %s: %s%s %s. Use --no-check if it loads or "
-                                        "links the extension itself, or only starts another program",
-                                        command, depth > 0 ? "its interpreter " : "it", depth > 0 ? path : "", problem);
+static bool has_own_sqlite(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    void *bytes = MAP_FAILED;
+    bool is_found = false;
+    struct stat st;
+
+    if (fd < 0)
+        return false;
+    if (fstat(fd, &st) == 0)
+        bytes = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
+    if (bytes != MAP_FAILED) {
+        is_found = has_unreached_sqlite(hf_slice(bytes, (size_t)st.st_size));
+        munmap(bytes, (size_t)st.st_size);
     }
+    close(fd);
+    return is_found;
+}
+
+/* The file that the kernel runs for a command. */
+struct program {
+    char path[PATH_MAX];
+    union head head;
+    bool is_interpreter;
+};
+
+static bool resolve(const char *command, struct program *p)
+{
+    for (int depth = 0; depth <= INTERPRETERS_MAX && command && find(command, p->path); depth++) {
+        p->is_interpreter = depth > 0;
+        read_at(p->path, 0, p->head.text, HEAD_BYTES);
+        p->head.text[HEAD_BYTES] = 0;
+        if (strncmp(p->head.text, "#!", 2) != 0)
+            return true;
+        command = interpreter_of(p->head.text + 2);
+    }
+    return false;
+}
+
+/* These run one of their arguments with the same environment, even if they are statically linked. */
+static bool is_wrapper(const char *command)
+{
+    static const char *const names[] = {"catatonit", "chrt",    "dumb-init", "env",     "gosu",       "ionice",
+                                        "nice",      "nohup",   "runuser",   "setpriv", "setsid",     "stdbuf",
+                                        "su-exec",   "taskset", "timeout",   "tini",    "tini-static"};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (strcmp(basename(command), names[i]) == 0)
+            return true;
+    return false;
+}
+
+/* A wrapper's command is taken to be its first argument that names a program. That is a guess, so it refuses nothing.
+ */
+static void warn_of_own_sqlite(char *const *words)
+{
+    struct program p;
+
+    while (*words && (is_wrapper(*words) || !resolve(*words, &p)))
+        words++;
+    if (*words && has_own_sqlite(p.path))
+        hf_tool_error("warning: %s has its own copy of SQLite, which the extension does not reach, so it cannot open "
+                      "the cluster's databases. " REMEDY ". --no-check omits this warning",
+                      p.path);
+}
+
+bool program_check(char *const *words)
+{
+    const char *problem;
+    struct program p;
+
+    if (!resolve(words[0], &p))
+        return true;
+    problem = is_wrapper(words[0]) ? NULL : problem_of_format(p.path, &p.head);
+    if (!problem)
+        problem = problem_of_privileges(p.path);
+    if (problem)
+        return hf_tool_fail(false,
+                            "cannot preload the extension into %s: %s%s %s. %sUse --no-check if it loads or links the "
+                            "extension itself, or only starts another program",
+                            words[0], p.is_interpreter ? "its interpreter " : "it", p.is_interpreter ? p.path : "",
+                            problem, has_own_sqlite(p.path) ? REMEDY ". " : "");
+    warn_of_own_sqlite(words);
     return true;
 }

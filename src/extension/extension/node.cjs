@@ -1,0 +1,70 @@
+// Loads the extension into the copies of SQLite that better-sqlite3 and node:sqlite contain. It is installed beside the
+// library, and `holdfast exec` names it in NODE_OPTIONS. It therefore runs in every process and worker thread of
+// Node.js, including those that use no SQLite, and must keep to the syntax of Node.js 8.
+'use strict';
+
+const library = require('path').join(__dirname, 'libholdfast-sqlite.so');
+
+// The extension stays registered after its connection is closed.
+function loadInto(connection) {
+  try {
+    connection.loadExtension(library);
+  } finally {
+    connection.close();
+  }
+}
+
+// Returns the error, if there is one.
+function attempt(action) {
+  try {
+    action();
+  } catch (error) {
+    return error;
+  }
+}
+
+// The addon cannot report an error until the package has initialized it, so this waits for the first connection.
+function prepareBetterSqlite(addon) {
+  const Database = addon.Database;
+
+  addon.Database = new Proxy(Database, {
+    construct(_, given) {
+      // Two names, in memory, read-only, must exist, timeout. The number of optional arguments depends on the version.
+      const inMemory = [':memory:', ':memory:', true, false, false, 0, ...given.slice(6).fill(null)];
+      const error = attempt(() => loadInto(new Database(...inMemory)));
+
+      if (error && process.env.HOLDFAST_QUIET !== '1') {
+        console.error(`holdfast: better-sqlite3 cannot load the extension: ${error.message}`);
+      }
+      addon.Database = Database;
+      return new Database(...given);
+    },
+  });
+}
+
+// Every copy of better-sqlite3 passes here, whether it is required, imported or bundled, and under any name.
+function watchAddons() {
+  const dlopen = process.dlopen;
+
+  process.dlopen = function (loaded, ...rest) {
+    const result = dlopen.call(this, loaded, ...rest);
+    const addon = Object(Reflect.get(loaded, 'exports'));
+
+    if (['Database', 'Statement', 'StatementIterator'].every((name) => name in addon)) prepareBetterSqlite(addon);
+    return result;
+  };
+}
+
+// An import of a built-in module cannot be observed without replacing the loader, so this does not wait for one.
+function prepareNodeSqlite() {
+  const getBuiltinModule = Reflect.get(process, 'getBuiltinModule');
+  const emitWarning = process.emitWarning;
+
+  process.emitWarning = () => {}; // some versions warn that the module is experimental
+  // It fails where the module is absent or may not load extensions. Most such programs do not use it.
+  attempt(() => loadInto(new (getBuiltinModule('node:sqlite').DatabaseSync)(':memory:', { allowExtension: true })));
+  process.emitWarning = emitWarning;
+}
+
+watchAddons();
+prepareNodeSqlite();
