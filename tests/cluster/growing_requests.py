@@ -285,6 +285,7 @@ sql.exec: "INSERT INTO hf_commands(words) SELECT json_array('SADD', 's', v) FROM
 sql.query: "SELECT v, ? FROM t0" <word>
 sql.pages|read: < SQL.PAGES BEGIN default ; SQL.PAGES READ default <version> [ 1 1 ]
 sql.pages|begin: default <version>
+sql.pages|check: default SET k v
 sql.pages|lock: default <version> 1000
 """
 # These are never refused. Later entries delete their keys, a few hundred at a time.

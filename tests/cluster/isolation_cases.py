@@ -233,6 +233,7 @@ sql.exec: "DELETE FROM rows RETURNING v"
 sql.exec: DATABASE {{database}} "DELETE FROM rows RETURNING v"
 sql.run: {{steps}} # rows
 sql.pages|begin sql.pages|end sql.pages|unlock sql.pages|nodes: {{database}} # rows
+sql.pages|check: {{database}} INCR k # rows
 sql.pages|begin: default {{version}} # rows
 sql.pages|read: default {{version}} 2 1 # rows
 sql.pages|read: {{database}} {{version}} 2 1 # rows

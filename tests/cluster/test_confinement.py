@@ -220,6 +220,7 @@ ARGUMENTS = {
     "sql.pages|begin": "secret", "sql.pages|read": f"secret {VERSION} 1 1", "sql.pages|end": "secret",
     "sql.pages|lock": f"secret {VERSION} 0", "sql.pages|unlock": "secret", "sql.pages|write": "secret ''",
     "sql.pages|commit": f"secret {VERSION} 1 0 '' '' {{session}} 5 5", "sql.pages|nodes": "secret",
+    "sql.pages|check": "secret INCR k",
 }
 HARMLESS = {"hf.lease|grant", "hf.read", "hf.node", "hf.wait", "sql.pages|nodes"}
 

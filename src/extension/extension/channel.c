@@ -263,8 +263,19 @@ static ssize_t read_some(struct channel *c, struct failure *f)
     return n;
 }
 
+/* Of the posted requests, only LOCK returns an array, whose first element is 0 if the version is outdated. */
+static bool reports_lost_lock(struct hf_slice reply)
+{
+    const uint8_t *end = reply.ptr[0] == '*' ? memchr(reply.ptr, '\n', reply.len) : NULL;
+
+    if (end == NULL)
+        return hf_has_prefix_str(reply, "-SQLITE_BUSY ");
+    return hf_has_prefix_str(hf_slice(end, reply.len - (size_t)(end - reply.ptr)), "\n:0\r");
+}
+
 static void discard_reply(struct channel *c)
 {
+    c->has_lost_lock |= reports_lost_lock(hf_slice(c->in.data, c->scan.n_bytes));
     c->was_refused |= c->in.data[0] == '-';
     c->in.len -= c->scan.n_bytes;
     memmove(c->in.data, c->in.data + c->scan.n_bytes, c->in.len);

@@ -44,6 +44,7 @@ struct channel {
     struct hf_answer_scan scan;
     uint32_t n_posted;  /* replies that will be discarded */
     bool was_refused;   /* one of them was an error */
+    bool has_lost_lock; /* one of them said that another connection has had the writer */
     uint64_t active_ms; /* when bytes were last transferred */
 };
 

@@ -197,11 +197,17 @@ static int put_row(struct table *t, sqlite3_value **columns, int n_columns)
         rc = put_word(t, columns[i]);
     if (rc == SQLITE_OK && n == 0)
         rc = fail(t, SQLITE_ERROR, "a command needs at least one word");
+    if (rc == SQLITE_OK) {
+        const char *why = NULL;
+
+        hf_store_u32(t->rows.data + start, n);
+        rc = file_check_command(t->file, hf_slice(t->rows.data + start, t->rows.len - start), t->n_rows, &why);
+        rc = rc != SQLITE_OK ? fail(t, rc, "%s", why) : rc;
+    }
     if (rc != SQLITE_OK) {
         bytes_truncate(&t->rows, start);
         return rc;
     }
-    hf_store_u32(t->rows.data + start, n);
     t->n_rows++;
     return SQLITE_OK;
 }

@@ -1,11 +1,148 @@
-/* drivers.c: SQLite rolls a transaction back by itself after SQLITE_IOERR, and some drivers do not notice. They would
- * then commit each statement of a later transaction alone, or never commit it (R723). */
+/* drivers.c: with a local file, commits and reads seldom fail, so many drivers mishandle such failures.
+ *
+ * SQLite rolls a transaction back by itself after SQLITE_IOERR or SQLITE_FULL. A driver that does not notice would
+ * commit each statement of a later transaction alone, or never commit it (R723). Other drivers do not report the error
+ * at all (R876). */
 #include "extension/file_state.h"
 
 #include <dlfcn.h>
-#include <strings.h>
+#include <stdlib.h>
 
-#define PHP_NOTICES_ROLLBACK 80400u
+#define PHP_NOTICES_ROLLBACK     80400u
+#define PHP_REPORTS_FAILED_FETCH 80500u
+#define PYTHON_HAS_AUTOCOMMIT    0x030c0000ul
+
+/* ---- recognizing a driver ------------------------------------------------------------------------------ */
+
+/* Returns a statement with this verb, or NULL. */
+static sqlite3_stmt *find_statement(const struct file *f, const char *verb, bool is_running)
+{
+    const sqlite3_api_routines *api = f->host->api;
+    sqlite3_stmt *s = NULL;
+
+    while (f->db != NULL && (s = api->next_stmt(*f->db, s)) != NULL)
+        if ((!is_running || api->stmt_busy(s)) && file_has_verb(f, s, verb))
+            break;
+    return s;
+}
+
+static bool has_pdo_before(unsigned release)
+{
+    void *symbol = dlsym(RTLD_DEFAULT, "php_version_id"); /* since PHP 8.3 */
+    unsigned (*version)(void);
+
+    memcpy((void *)&version, (const void *)&symbol, sizeof version);
+    return dlsym(RTLD_DEFAULT, "php_pdo_register_driver") != NULL && (version == NULL || version() < release);
+}
+
+static bool has_java(void)
+{
+    return dlsym(RTLD_DEFAULT, "JNI_CreateJavaVM") != NULL;
+}
+
+/* With autocommit=False, a connection is in a transaction from the start. A program's own BEGIN would be cached. */
+static bool is_python_without_autocommit(const struct file *f)
+{
+    const unsigned long *version = dlsym(RTLD_DEFAULT, "Py_Version");
+
+    return version != NULL && *version >= PYTHON_HAS_AUTOCOMMIT && !f->was_autocommit &&
+           find_statement(f, "BEGIN", false) == NULL;
+}
+
+/* A program that sends no ROLLBACK after the error may know that its transaction has ended, as Go's pool does. Its
+ * statements are then the same as those of one that does not, so only the driver tells them apart. */
+static enum belief guess_belief(const struct file *f)
+{
+    sqlite3_stmt *commit = find_statement(f, "COMMIT", true);
+    const char *sql = commit != NULL ? f->host->api->sql(commit) : NULL;
+
+    if ((has_java() && (sql == NULL || strcmp(sql, "commit;") == 0)) || is_python_without_autocommit(f))
+        return BELIEF_OPEN;
+    return has_pdo_before(PHP_NOTICES_ROLLBACK) && (sql == NULL || strcmp(sql, "COMMIT") == 0) ? BELIEF_NESTED
+                                                                                               : BELIEF_UNKNOWN;
+}
+
+/* ---- the driver's ROLLBACK succeeds -------------------------------------------------------------------- */
+
+static bool is_rollback(const struct file *f, sqlite3_stmt *s)
+{
+    return file_has_verb(f, s, "ROLLBACK") && f->host->api->strlike("% TO %", f->host->api->sql(s), 0) != 0;
+}
+
+/* Runs before each statement. SQLite would answer ROLLBACK with an error, after which most drivers neither begin their
+ * next transaction nor forget the last one. */
+static int on_statement(unsigned event, void *data, void *statement, void *text)
+{
+    const struct host *host = data;
+    sqlite3 *db = host->api->db_handle(statement);
+    bool rolls_back = false, is_pending = false;
+    const char *schema;
+
+    (void)event, (void)text;
+    for (int i = 0; (schema = host->api->db_name(db, i)) != NULL; i++) {
+        struct file *f = file_of(host, db, schema);
+
+        if (f == NULL || f->belief == BELIEF_RIGHT)
+            continue;
+        rolls_back = is_rollback(f, statement);
+        if (rolls_back || file_has_verb(f, statement, "BEGIN"))
+            f->belief = BELIEF_RIGHT;
+        is_pending |= f->belief != BELIEF_RIGHT;
+    }
+    if (!is_pending)
+        (void)host->api->trace_v2(db, 0, NULL, NULL);
+    if (rolls_back && host->api->get_autocommit(db))
+        (void)host->api->exec(db, "BEGIN", NULL, NULL, NULL);
+    return 0;
+}
+
+/* SQLite has one trace callback for a connection, and cannot return it. That of the program is therefore lost. */
+static void watch_statements(const struct file *f)
+{
+    if (f->host->api->trace_v2 != NULL)
+        (void)f->host->api->trace_v2(*f->db, f->belief != BELIEF_RIGHT ? SQLITE_TRACE_STMT : 0, on_statement,
+                                     (void *)(uintptr_t)f->host);
+}
+
+static void note_rollback(struct file *f)
+{
+    f->belief = guess_belief(f);
+    watch_statements(f);
+}
+
+/* ---- errors that a driver does not report -------------------------------------------------------------- */
+
+static void note_missed(struct file *f)
+{
+    if (f->missed == NULL)
+        f->missed = strdup(f->error);
+}
+
+static int on_probe(unsigned event, void *data, void *statement, void *text)
+{
+    (void)event, (void)statement;
+    *(bool *)data = strncmp(text, "-- ", 3) != 0;
+    return 0;
+}
+
+/* Whether the running statement is being ended by sqlite3_reset or sqlite3_finalize. SQLite traces a statement as a
+ * comment if it runs inside sqlite3_step. */
+static bool is_in_reset(const struct file *f)
+{
+    const sqlite3_api_routines *api = f->host->api;
+    bool is_outermost = false;
+
+    if (api->trace_v2 != NULL && api->trace_v2(*f->db, SQLITE_TRACE_STMT, on_probe, &is_outermost) == SQLITE_OK)
+        (void)api->exec(*f->db, "SELECT 1", NULL, NULL, NULL);
+    watch_statements(f);
+    return is_outermost;
+}
+
+void drivers_note_failed_commit(struct file *f)
+{
+    if (foresight_is_returning(f) && is_in_reset(f))
+        note_missed(f);
+}
 
 /* ---- a failed statement leaves its transaction open ---------------------------------------------------- */
 
@@ -14,92 +151,82 @@ int drivers_keep_transaction(const struct file *f, int rc)
     return (rc & 0xff) == SQLITE_IOERR && f->db != NULL && !f->host->api->get_autocommit(*f->db) ? SQLITE_ABORT : rc;
 }
 
-static bool is_writing(const struct file *f)
-{
-    const sqlite3_api_routines *api = f->host->api;
-
-    for (sqlite3_stmt *s = NULL; (s = api->next_stmt(*f->db, s)) != NULL;)
-        if (api->stmt_busy(s) && !api->stmt_readonly(s))
-            return true;
-    return false;
-}
-
 /* The transaction must not commit, even after a query, in which a module can lose buffered changes. A write can leave a
  * tree half changed, so query_only prevents further writes, as SQLite does after SQLITE_CORRUPT. Only SQLite's rollback
  * can prevent the commit of another file. */
 int drivers_fail_read(struct file *f, int rc)
 {
+    bool is_writing = f->db != NULL && file_running_write(f) != NULL;
+
     f->has_failed_read = true;
+    if (!is_writing && has_pdo_before(PHP_REPORTS_FAILED_FETCH)) /* fetchAll returns the rows so far */
+        note_missed(f);
     if (drivers_keep_transaction(f, rc) == rc)
         return rc;
-    if (!is_writing(f))
+    if (!is_writing)
         return SQLITE_ABORT;
     if (!f->is_query_only && f->stage == WRITE_OPEN && !commit_writes_another_file(f, true))
         f->is_query_only = pragmas_compile(f, "PRAGMA query_only = 1");
-    return f->is_query_only ? SQLITE_ABORT : rc;
+    if (f->is_query_only)
+        return SQLITE_ABORT;
+    note_rollback(f);
+    return rc;
 }
 
+/* SQLite does not report that a statement has reached max_page_count, but rolls back while that is running. */
 void drivers_end_transaction(struct file *f)
 {
     if (f->is_query_only)
         f->is_query_only = !pragmas_compile(f, "PRAGMA query_only = 0");
+    if (f->pages_limit != 0 && f->stage == WRITE_OPEN && f->is_explicit && file_running_write(f) != NULL)
+        note_rollback(f);
 }
 
-/* ---- a failed commit cannot leave it open -------------------------------------------------------------- */
+/* ---- the writes that a driver would misreport ---------------------------------------------------------- */
 
-/* Returns the text of a running statement with this verb, or an empty one. */
-static const char *find_running(const struct file *f, const char *verb)
-{
-    const sqlite3_api_routines *api = f->host->api;
-
-    for (sqlite3_stmt *s = NULL; f->db != NULL && (s = api->next_stmt(*f->db, s)) != NULL;) {
-        const char *sql = api->stmt_busy(s) ? api->sql(s) : NULL;
-
-        if (sql != NULL && strncasecmp(sql, verb, strlen(verb)) == 0)
-            return sql;
-    }
-    return "";
-}
-
-static bool has_old_pdo(void)
-{
-    void *symbol = dlsym(RTLD_DEFAULT, "php_version_id"); /* since PHP 8.3 */
-    unsigned (*version)(void);
-
-    memcpy((void *)&version, (const void *)&symbol, sizeof version);
-    return dlsym(RTLD_DEFAULT, "php_pdo_register_driver") != NULL &&
-           (version == NULL || version() < PHP_NOTICES_ROLLBACK);
-}
-
-/* The same statements are correct with other drivers, so these two are recognized by their runtime and spelling.
- * JDBC also misses the failure of the BEGIN that follows each of its commits. */
+/* JDBC also misses the failure of the BEGIN that follows each of its commits. */
 void drivers_note_failure(struct file *f, int code)
 {
-    const char *sql = find_running(f, "COMMIT");
-    bool is_lost_begin = (code & 0xff) == SQLITE_IOERR && strncmp(find_running(f, "BEGIN"), "begin ", 6) == 0;
+    sqlite3_stmt *begin = (code & 0xff) == SQLITE_IOERR ? find_statement(f, "BEGIN", true) : NULL;
 
-    if ((strcmp(sql, "commit;") == 0 || is_lost_begin) && dlsym(RTLD_DEFAULT, "JNI_CreateJavaVM") != NULL)
-        f->unaware = DRIVER_JDBC;
-    else if (strcmp(sql, "COMMIT") == 0 && has_old_pdo())
-        f->unaware = DRIVER_PDO;
+    if (find_statement(f, "COMMIT", true) != NULL || find_statement(f, "END", true) != NULL ||
+        (begin != NULL && strncmp(f->host->api->sql(begin), "begin ", 6) == 0 && has_java()))
+        note_rollback(f);
 }
 
 static int refuse(struct file *f, int code)
 {
     return file_fail(f, code,
-                     "the transaction had no effect: the driver has missed the end of an earlier one; open a "
-                     "new connection");
+                     "the write had no effect: the driver has missed the end of a failed transaction; roll that back "
+                     "first, or open a new connection");
 }
 
-/* PDO sends no further BEGIN, so this transaction is a savepoint that the program considers nested. */
+static int report_missed(struct file *f)
+{
+    int rc = file_fail(f, SQLITE_ABORT,
+                       "this write had no effect, because the driver may not have reported the failure of an earlier "
+                       "statement: %s",
+                       f->missed);
+
+    free(f->missed);
+    f->missed = NULL;
+    return rc;
+}
+
 int drivers_check_write(struct file *f)
 {
-    return f->unaware == DRIVER_PDO && !f->host->api->get_autocommit(*f->db) ? refuse(f, SQLITE_ABORT) : SQLITE_OK;
+    bool is_alone = f->host->api->get_autocommit(*f->db) && find_statement(f, "BEGIN", true) == NULL;
+
+    f->is_explicit = !is_alone;
+    if (f->missed != NULL)
+        return report_missed(f);
+    return f->belief == (is_alone ? BELIEF_OPEN : BELIEF_NESTED) ? refuse(f, SQLITE_ABORT) : SQLITE_OK;
 }
 
+/* A savepoint can also begin a transaction, which its RELEASE would commit alone. */
 int drivers_check_commit(struct file *f)
 {
-    if (f->unaware != DRIVER_NONE && *find_running(f, "COMMIT") != '\0')
-        f->unaware = DRIVER_NONE;
-    return f->unaware == DRIVER_JDBC ? refuse(f, SQLITE_IOERR_WRITE) : SQLITE_OK;
+    if (f->belief != BELIEF_RIGHT && find_statement(f, "COMMIT", true) != NULL)
+        f->belief = BELIEF_RIGHT;
+    return f->belief == BELIEF_OPEN ? refuse(f, SQLITE_IOERR_WRITE) : SQLITE_OK;
 }

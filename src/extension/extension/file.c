@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #define CACHE_MB_DEFAULT 32ul
 #define CACHE_MB_MIN     4ul /* several windows of read-ahead */
@@ -95,6 +96,7 @@ static void destroy(struct file *f)
     draft_clear(&f->draft);
     bytes_free(&f->commands);
     indexes_free(&f->indexes);
+    free(f->missed);
     hf_wire_close(f->wire);
     cache_close(f->cache);
     free(f);
@@ -131,6 +133,8 @@ static int database_read(sqlite3_file *handle, void *out, int amount, sqlite3_in
         memset(out, 0, n);
         return SQLITE_IOERR_SHORT_READ;
     }
+    if (number != 1 && (rc = foresight_check_writer(f)) != SQLITE_OK)
+        return rc;
     rc = read_page(f, (uint32_t)number, n == PAGE_STRIDE ? out : page);
     if (rc != SQLITE_OK)
         return drivers_fail_read(f, rc);
@@ -154,7 +158,7 @@ static int database_write(sqlite3_file *handle, const void *page, int amount, sq
     uint32_t number = (uint32_t)(offset / PAGE_STRIDE + 1);
     int rc = check_writable(f);
 
-    if (rc != SQLITE_OK)
+    if (rc != SQLITE_OK || (rc = foresight_check_writer(f)) != SQLITE_OK)
         return rc;
     if (amount != PAGE_STRIDE || offset % PAGE_STRIDE != 0)
         return file_fail(f, SQLITE_IOERR_WRITE, "the transaction had no effect: the page size must be %u", PAGE_STRIDE);
@@ -255,6 +259,23 @@ const char *file_schema(const struct file *f)
         if (file_of(f->host, *f->db, schema) == f)
             break;
     return schema;
+}
+
+sqlite3_stmt *file_running_write(const struct file *f)
+{
+    const sqlite3_api_routines *api = f->host->api;
+    sqlite3_stmt *s = NULL;
+
+    while ((s = api->next_stmt(*f->db, s)) != NULL && (!api->stmt_busy(s) || api->stmt_readonly(s)))
+        continue;
+    return s;
+}
+
+bool file_has_verb(const struct file *f, sqlite3_stmt *s, const char *verb)
+{
+    const char *sql = f->host->api->sql(s);
+
+    return sql != NULL && strncasecmp(sql + strspn(sql, " \t\r\n"), verb, strlen(verb)) == 0;
 }
 
 /* ---- opening ------------------------------------------------------------------------------------------- */

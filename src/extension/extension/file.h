@@ -24,6 +24,8 @@ bool file_takes_sleep(int microseconds);
 struct file *file_from(sqlite3_file *handle);
 struct file *file_of(const struct host *host, sqlite3 *db, const char *schema);
 
+/* Checks a new row of hf_commands, which follows n_before others. After an error, *why has the cause. */
+int file_check_command(struct file *f, struct hf_slice row, size_t n_before, const char **why);
 /* Sets the rows of hf_commands for the commit that follows, and copies them. Call it in the table's xSync, and return
  * its result. The end of the write transaction clears them. */
 int file_set_commands(struct file *f, struct hf_slice commands);

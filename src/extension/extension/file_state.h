@@ -4,7 +4,8 @@
  *   locks.c      SQLite's locks as a snapshot and the writer; the busy handler
  *   snapshot.c   the pages and the counters that SQLite sees
  *   commit.c     the checks and the differences of a commit
- *   drivers.c    the drivers that miss a rollback
+ *   foresight.c  the writes whose commit is known to fail
+ *   drivers.c    the drivers that miss a rollback or an error
  *   indexes.c    the indexes that the program would compute differently
  *   pragmas.c    the pragmas that the library answers
  *   journal.c    the rollback journal */
@@ -34,7 +35,13 @@ enum write_stage {
     WRITE_COMMITTED, /* in phase one */
 };
 
-enum driver { DRIVER_NONE, DRIVER_JDBC, DRIVER_PDO };
+/* What the driver may believe after SQLite has rolled a transaction back by itself. */
+enum belief {
+    BELIEF_RIGHT,   /* no such rollback has happened since its last BEGIN or ROLLBACK */
+    BELIEF_UNKNOWN, /* it either knows, or will send ROLLBACK */
+    BELIEF_OPEN,    /* it sends statements and COMMIT, but no BEGIN */
+    BELIEF_NESTED,  /* it sends SAVEPOINT instead of BEGIN */
+};
 
 struct file {
     const struct host *host;
@@ -62,7 +69,13 @@ struct file {
     enum write_stage stage;
     bool has_failed_read; /* since the reserved lock */
     bool is_query_only;   /* the library has set that pragma */
-    enum driver unaware;  /* of the rollback after a failed commit */
+    bool is_rolling_back; /* SQLite has read the journal since it last wrote to it */
+    bool is_explicit;     /* the write transaction began with BEGIN */
+    bool was_autocommit;  /* the connection has used the file outside such a transaction */
+    enum belief belief;
+    char *missed;                          /* a failure that the driver may not have reported; the next write does */
+    uint32_t pages_limit, own_pages_limit; /* max_page_count of the library and of the program; 0 = none */
+    bool is_limiting;                      /* the library is setting it */
     struct draft draft;
     struct bytes commands;
     bool is_schema_writable, was_schema_writable; /* the pragma: now, and at some time in this transaction */
@@ -84,6 +97,9 @@ int file_fail_request(struct file *f, enum hf_wire_result result, int otherwise)
 int file_check_draft(struct file *f, int rc);
 /* The name of the file in its connection, or NULL. */
 const char *file_schema(const struct file *f);
+/* A running statement of the connection that may write, or NULL. */
+sqlite3_stmt *file_running_write(const struct file *f);
+bool file_has_verb(const struct file *f, sqlite3_stmt *s, const char *verb);
 
 /* The methods that the journal shares. */
 int file_ignore(sqlite3_file *handle, int argument);
@@ -123,14 +139,27 @@ int commit_phase_two(struct file *f);
 bool commit_is_drafted(struct file *f);
 bool commit_writes_another_file(const struct file *f, bool counts_locks);
 
+/* ---- foresight.c --------------------------------------------------------------------------------------- */
+
+/* Whether the running write has results, and is a transaction of its own. */
+bool foresight_is_returning(const struct file *f);
+/* At the reserved lock. */
+void foresight_limit_size(struct file *f);
+/* For PRAGMA max_page_count. */
+void foresight_note_own_limit(struct file *f, const char *value);
+/* Before a page is read or written. Returns the code for SQLite. */
+int foresight_check_writer(struct file *f);
+
 /* ---- drivers.c ----------------------------------------------------------------------------------------- */
 
 /* These return the code for SQLite, given the result of a lock or of a failed read. */
 int drivers_keep_transaction(const struct file *f, int rc);
 int drivers_fail_read(struct file *f, int rc);
+/* Before SQLite's lock is lowered. */
 void drivers_end_transaction(struct file *f);
-/* After a failure during COMMIT, the checks refuse the writes whose outcome the driver would misreport. */
+/* After a failure, the checks refuse the writes whose outcome the driver would misreport. */
 void drivers_note_failure(struct file *f, int code);
+void drivers_note_failed_commit(struct file *f);
 int drivers_check_write(struct file *f);
 int drivers_check_commit(struct file *f);
 

@@ -31,18 +31,29 @@ static int journal_close(sqlite3_file *handle)
 
 static int journal_read(sqlite3_file *handle, void *out, int amount, sqlite3_int64 offset)
 {
+    struct file *f = ((struct journal *)handle)->database;
     struct spill *s = spill_of(handle);
     uint64_t at = (uint64_t)offset;
     size_t wanted = (size_t)amount, n = at < s->size ? (size_t)hf_min_u64(wanted, s->size - at) : 0;
     int rc = checked(handle, spill_read(s, at, out, n));
 
+    if (f != NULL && amount > 1) /* commit.c reads the first byte */
+        f->is_rolling_back = true;
     memset((uint8_t *)out + n, 0, wanted - n);
     return rc == SQLITE_OK && n < wanted ? SQLITE_IOERR_SHORT_READ : rc;
 }
 
 static int journal_write(sqlite3_file *handle, const void *bytes, int amount, sqlite3_int64 offset)
 {
-    return checked(handle, spill_write(spill_of(handle), (uint64_t)offset, bytes, (size_t)amount));
+    struct file *f = ((struct journal *)handle)->database;
+    int rc = SQLITE_OK;
+
+    if (f != NULL && amount == PAGE_STRIDE && offset != 0) { /* a page is about to be changed */
+        f->is_rolling_back = false;
+        rc = foresight_check_writer(f);
+    }
+    return rc != SQLITE_OK ? rc
+                           : checked(handle, spill_write(spill_of(handle), (uint64_t)offset, bytes, (size_t)amount));
 }
 
 static int journal_truncate(sqlite3_file *handle, sqlite3_int64 size)

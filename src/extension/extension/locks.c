@@ -144,6 +144,7 @@ static int lock_shared(struct file *f)
     /* The check would restart the busy timeout of a retry. */
     int rc = f->expects_retry && is_about_to_write(f) ? SQLITE_OK : pragmas_check_inherited(f);
 
+    f->was_autocommit |= f->host->api->get_autocommit(*f->db) != 0;
     if (rc == SQLITE_OK && f->view.epoch == 0)
         rc = commands_attached(f->host, *f->db);
     if (rc != SQLITE_OK)
@@ -208,8 +209,9 @@ static int lock_reserved(struct file *f)
         locks_end_write(f);
     } else {
         f->stage = WRITE_OPEN;
-        f->has_failed_read = false;
+        f->has_failed_read = f->is_rolling_back = false;
         f->was_schema_writable = f->is_schema_writable;
+        foresight_limit_size(f);
     }
     return rc;
 }
@@ -271,8 +273,8 @@ int locks_lower(struct file *f, int level)
     if (level >= f->lock)
         return SQLITE_OK;
     f->is_outdated |= keeps_refused_pages;
-    locks_end_write(f);
     drivers_end_transaction(f);
+    locks_end_write(f);
     f->lock = level;
     if (level == SQLITE_LOCK_NONE) {
         indexes_end(f);

@@ -15,6 +15,7 @@ sources = files(
   'drivers.c',
   'entry.c',
   'file.c',
+  'foresight.c',
   'indexes.c',
   'journal.c',
   'link.c',

@@ -121,6 +121,8 @@ static void end_write(struct hf_wire *w, bool may_have_lock)
         w->failure = earlier;
     }
     w->has_lock = false;
+    if (w->socket)
+        w->socket->channel.has_lost_lock = false;
     session_rest(w);
     schedule(w, PIN_MS);
 }
@@ -234,6 +236,13 @@ void hf_wire_set_patience(struct hf_wire *w, hf_wire_patience_fn *patience, void
     w->patience_data = data;
 }
 
+static uint32_t limit_at(const struct hf_answer *reply, size_t i)
+{
+    const struct hf_answer *value = hf_answer_at(reply, i);
+
+    return value->kind == HF_ANSWER_INTEGER && value->number <= UINT32_MAX ? (uint32_t)value->number : 0;
+}
+
 static bool wait_for_writer(struct hf_wire *w, struct request r, const struct hf_wire_version *version,
                             uint32_t keep_ms, struct hf_wire_snapshot *out)
 {
@@ -249,7 +258,9 @@ static bool wait_for_writer(struct hf_wire *w, struct request r, const struct hf
         r.wait_ms = QUEUE_MS;
     }
     w->socket->turn_until_ms = 0;
+    w->socket->channel.has_lost_lock = false;
     w->n_parts = 0;
+    w->page_room = (struct hf_wire_room){limit_at(w->reply.answer, 4), limit_at(w->reply.answer, 5)};
     return decode_snapshot(w->reply.answer, 1, &w->room, out) || reject(w);
 }
 
@@ -282,6 +293,50 @@ enum hf_wire_result hf_wire_begin_locked(struct hf_wire *w, const struct hf_wire
     else
         end_write(w, false);
     return finish(w, w->has_lock);
+}
+
+struct hf_wire_room hf_wire_room(const struct hf_wire *w)
+{
+    return w->page_room;
+}
+
+bool hf_wire_has_lost_lock(struct hf_wire *w)
+{
+    bool is_lost;
+
+    if (!w->has_lock || !w->socket || w->generation != pool_generation())
+        return false;
+    client_lock();
+    if (w->socket->channel.n_posted != 0) /* the pool's thread reads that reply only before the next renewal */
+        (void)channel_check(&w->socket->channel);
+    is_lost = w->socket->channel.has_lost_lock;
+    client_unlock();
+    return is_lost;
+}
+
+enum hf_wire_result hf_wire_check(struct hf_wire *w, struct hf_slice row)
+{
+    const struct words head = WORDS(PAGES(w, "CHECK"));
+    struct hf_reader in = hf_reader(row);
+    uint32_t n = hf_read_u32(&in);
+    struct request r = {0};
+
+    request_enter(w);
+    bytes_truncate(&w->room, 0);
+    bytes_put(&w->room, head.at, head.n * sizeof *head.at);
+    for (uint32_t i = 0; i < n; i++) {
+        struct hf_slice word = hf_read_slice(&in);
+
+        bytes_put(&w->room, &word, sizeof word);
+    }
+    if (w->room.failed)
+        return finish(w, FAIL_MEMORY(&w->failure));
+    r.command = (struct words){(void *)w->room.data, head.n + n};
+    if (!request_run(w, &r))
+        return finish(w, w->failure.result != HF_WIRE_UNAVAILABLE);
+    return finish(w, w->reply.answer->kind != HF_ANSWER_STRING ||
+                         FAIL(&w->failure, HF_WIRE_REFUSED, "%.*s", (int)w->reply.answer->bytes.len,
+                              (const char *)w->reply.answer->bytes.ptr));
 }
 
 void hf_wire_unlock(struct hf_wire *w)

@@ -118,6 +118,18 @@ enum hf_wire_result hf_wire_lock(struct hf_wire *w, const struct hf_wire_version
 /* Takes the lock in the same way, and begins a snapshot of the version that is current then. */
 enum hf_wire_result hf_wire_begin_locked(struct hf_wire *w, const struct hf_wire_version *known,
                                          struct hf_wire_snapshot *out);
+/* The sizes in pages to which a commit can make the database grow; 0 = no known limit. */
+struct hf_wire_room {
+    uint32_t pages_max; /* unless it leaves fewer pages in use than before */
+    uint32_t pages_cap;
+};
+/* Returns them as they were when the handle got the lock. */
+struct hf_wire_room hf_wire_room(const struct hf_wire *w);
+/* Whether a renewal has shown that another connection has had the writer meanwhile. It does not wait. */
+bool hf_wire_has_lost_lock(struct hf_wire *w);
+/* Returns HF_WIRE_REFUSED if the commit would refuse this row of hf_commands, which has the format of `commands`. A
+ * server that cannot tell accepts it. */
+enum hf_wire_result hf_wire_check(struct hf_wire *w, struct hf_slice row);
 /* Releases the lock, if the handle has it, and discards the parts. */
 void hf_wire_unlock(struct hf_wire *w);
 /* Sends a part of a large transaction. A failure releases the lock. */

@@ -17,6 +17,8 @@ bool hf_command_needs_caller(const struct hf_command *row)
         return false;
     if (row->doc.group == HF_GROUP_TOPIC)
         return (row->flags & HF_CMD_READ) && strcmp(row->name, "hf.topic|list") == 0;
+    if (row->doc.group == HF_GROUP_SQL)
+        return !(row->flags & HF_CMD_SQL) && strcmp(row->name, "sql.pages|check") == 0;
     return row->doc.group == HF_GROUP_HOLDFAST &&
            ((row->flags & HF_CMD_COMMON) || row->op == HF_OP_LEASE_ATTACH || row->op == HF_OP_LOCK);
 }

@@ -94,7 +94,7 @@ uint32_t command_categories(const struct hf_command *row)
     if ((row->flags & HF_CMD_ADMIN) && hf_has_prefix_str(hf_slice_str(row->name), "hf.tenant|"))
         return HF_CATEGORY_ADMIN | HF_CATEGORY_DANGEROUS | HF_CATEGORY_SLOW;
     /* Pages contain deleted rows, and bypass triggers and constraints. */
-    if ((row->flags & HF_CMD_SQL) && hf_has_prefix_str(hf_slice_str(row->name), "sql.pages|"))
+    if ((row->flags & (HF_CMD_SQL | HF_CMD_READ)) && hf_has_prefix_str(hf_slice_str(row->name), "sql.pages|"))
         return HF_CATEGORY_DANGEROUS | HF_CATEGORY_SLOW;
     /* SQL.IMPORT stores unchecked pages, so +@write must not grant it. */
     if ((row->flags & HF_CMD_WRITE) && !(row->doc.group == HF_GROUP_SQL && (row->flags & HF_CMD_ADMIN)))

@@ -149,7 +149,8 @@ uint32_t hf_sql_hash_scripts(uint32_t hash, struct hf_slice commands)
 /* ---- applying ------------------------------------------------------------------------------------ */
 
 struct batch {
-    struct hf_apply_ctx *cx;
+    struct hf_store *store;
+    struct hf_apply_ctx *cx; /* NULL if the rows are only checked */
     struct hf_slice user_name;
     struct hf_acl_user *user; /* NULL: everything is allowed */
     struct hf_plan plan;
@@ -157,15 +158,26 @@ struct batch {
     struct hf_confinement confinement;
 };
 
-static void find_user(struct batch *b)
+static void begin_batch(struct batch *b, struct hf_slice user, struct hf_slice database, bool is_heard)
 {
     struct hf_slice text, initial = hf_slice_str("default");
 
-    b->user_name = b->cx->user.len != 0 ? b->cx->user : initial;
-    if (hf_store_user_get(b->cx->store, b->user_name, &text))
+    b->plan = (struct hf_plan){.level_max = hf_store_level(b->store), .realm = hf_store_entered(b->store)};
+    b->confinement = (struct hf_confinement){.store = b->store, .user = user, .is_heard = is_heard};
+    if (b->plan.realm == 0) /* all keys of a realm are in one shard */
+        hf_confine_rows(&b->confinement, database);
+    b->user_name = user.len != 0 ? user : initial;
+    if (hf_store_user_get(b->store, b->user_name, &text))
         b->user = hf_acl_user_parse(text);
     else if (!hf_slice_eq(b->user_name, initial))
         b->user = hf_acl_user_new(); /* it was deleted in the meantime */
+}
+
+static void end_batch(struct batch *b)
+{
+    hf_acl_user_free(b->user);
+    hf_plan_free(&b->plan);
+    hf_reply_free(&b->reply);
 }
 
 /* With several shards, the rows may use only the slot of their database (R234). */
@@ -175,26 +187,50 @@ static bool may_use_slot(struct batch *b, const struct hf_command *row, const st
     return !b->confinement.has_failed;
 }
 
-static void apply_command(struct batch *b, const struct hf_args *words)
+/* Returns the row with its plan, or NULL with the error in b->reply. */
+static const struct hf_command *admit(struct batch *b, const struct hf_args *words)
 {
-    struct hf_store *store = b->cx->store;
     const struct hf_command *row = plan_command(&b->plan, words);
-    struct hf_slice payload = hf_buf_slice(&b->plan.payload);
-    struct hf_reader in = hf_reader(payload);
     struct hf_acl_refusal refusal;
 
     b->reply.buf.len = 0;
-    if (row == NULL) {
+    if (row == NULL)
         hf_buf_move(&b->reply.buf, &b->plan.refusal.buf);
-    } else if (lacks_level(row, &b->plan, b->plan.level_max, &b->reply)) {
-        return;
-    } else if (hf_realm_forbids(store, row)) {
+    else if (lacks_level(row, &b->plan, b->plan.level_max, &b->reply))
+        return NULL;
+    else if (hf_realm_forbids(b->store, row))
         hf_realm_refuse_row(row, &b->reply);
-    } else if (b->user != NULL && hf_acl_check(b->user, row, words, &refusal) != HF_ACL_ALLOWED) {
+    else if (b->user != NULL && hf_acl_check(b->user, row, words, &refusal) != HF_ACL_ALLOWED)
         hf_acl_refuse(b->user_name, &refusal, &b->reply);
-    } else if (!may_use_slot(b, row, words)) {
+    else if (!may_use_slot(b, row, words))
         hf_reply_error(&b->reply, "CROSSSLOT the command does not use the slot of the SQL database");
-    } else if (hf_realm_is_full(store)) {
+    else
+        return row;
+    return NULL;
+}
+
+void sql_read_check(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
+{
+    struct batch b = {.store = cx->store};
+
+    begin_batch(&b, cx->user, args->at[2], false);
+    if (admit(&b, &(struct hf_args){args->at + 3, args->n - 3}) != NULL)
+        hf_reply_null(out);
+    else
+        hf_reply_bulk(out, text_of(&b.reply));
+    end_batch(&b);
+}
+
+static void apply_command(struct batch *b, const struct hf_args *words)
+{
+    struct hf_store *store = b->store;
+    const struct hf_command *row = admit(b, words);
+    struct hf_slice payload = hf_buf_slice(&b->plan.payload);
+    struct hf_reader in = hf_reader(payload);
+
+    if (row == NULL)
+        return;
+    if (hf_realm_is_full(store)) {
         hf_realm_apply_full(b->cx, row, &in, &b->reply);
         hf_feed_changes(b->cx->feed, store, b->plan.op, payload);
     } else if (hf_store_is_full(store) && hf_row_growth(row) == HF_GROWTH_DIRECT) {
@@ -209,7 +245,7 @@ static void apply_command(struct batch *b, const struct hf_args *words)
 
 bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struct hf_reader *in, struct hf_reply *out)
 {
-    struct batch b = {.cx = cx, .plan = {.level_max = hf_store_level(cx->store), .realm = hf_store_entered(cx->store)}};
+    struct batch b = {.store = cx->store, .cx = cx};
     struct hf_savepoint saved;
     struct hf_prng prng = cx->prng;
     struct hf_reader rows = hf_reader(commands);
@@ -219,15 +255,11 @@ bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struc
     uint32_t topic_slot = cx->topic_slot;
     bool has_failed = false;
 
-    b.confinement =
-        (struct hf_confinement){.store = cx->store, .user = cx->user, .is_heard = hf_apply_is_heard(cx, out)};
-    if (hf_store_entered(cx->store) == 0) { /* all keys of a realm are in one shard */
-        hf_confine_rows(&b.confinement, name.len != 0 ? name : hf_slice_str(HF_SQL_DEFAULT_DATABASE));
+    begin_batch(&b, cx->user, name.len != 0 ? name : hf_slice_str(HF_SQL_DEFAULT_DATABASE), hf_apply_is_heard(cx, out));
+    if (hf_store_entered(cx->store) == 0)
         cx->topic_slot = (uint32_t)b.confinement.slot + 1;
-    }
     cx->sql_rows.are_running = true;
     cx->sql_rows.are_silent = out->discard;
-    find_user(&b);
     hf_store_select(cx->store, 0);
     saved = hf_apply_save(cx);
     while (!has_failed && hf_store_fits(cx->store, 0) && hf_sql_next_command(&rows, &words)) {
@@ -250,8 +282,6 @@ bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struc
     cx->sql_rows.are_running = cx->sql_rows.are_silent = false;
     in->failed = in->failed || rows.failed;
     hf_free(words.at);
-    hf_acl_user_free(b.user);
-    hf_plan_free(&b.plan);
-    hf_reply_free(&b.reply);
+    end_batch(&b);
     return !has_failed && !rows.failed;
 }

@@ -11,6 +11,8 @@ struct hf_sql_commit sql_read_commit(struct hf_reader *in);
 /* commands.c. Runs all rows of hf_commands as cx->user, or none. Returns false with the error in `out` if one failed.
  * Malformed rows mark `in` as failed. */
 bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struct hf_reader *in, struct hf_reply *out);
+/* SQL.PAGES CHECK */
+void sql_read_check(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 
 /* databases.c */
 /* Visits the keys that permit this access to all tables of the database. Returns false if the visit has ended. */

@@ -221,6 +221,11 @@ static const struct hf_command *resolve_read(struct hf_store *s, const struct hf
 
     if (carrier->realm == 0 && carrier->claim != 0)
         return resolve_claimed(s, carrier->claim, words, out);
+    /* A read that no other command may contain is also wrapped if it needs its user. */
+    row = carrier->realm == 0 && carrier->user.len != 0 ? hf_command_resolve(words, &(struct hf_reply){.discard = true})
+                                                        : NULL;
+    if (row != NULL && (row->flags & (HF_CMD_READ | HF_CMD_NO_MULTI | HF_CMD_SQL)) == (HF_CMD_READ | HF_CMD_NO_MULTI))
+        return row;
     if (carrier->realm == 0)
         return hf_nested_resolve(words, HF_NEST_READS | HF_NEST_INTERNAL, "select", out);
     row = hf_nested_resolve(words, HF_NEST_REQUEST, "select", out);

@@ -53,19 +53,24 @@ static void report_loss(struct hf_sql_writer *s, struct hf_write *w)
 /* ---- LOCK --------------------------------------------------------------------------------------------- */
 
 /* Returns false if the snapshot may be older than the client's version. */
-static bool reply_version(const struct hf_sql_writer *s, const struct hf_write *w, struct hf_pages_snapshot *snapshot)
+static bool reply_version(const struct hf_sql_writer *s, const struct hf_write *w, struct hf_pages_snapshot *snapshot,
+                          struct hf_page_room room)
 {
     struct hf_pages_version since = w->request.pages->args.version;
-    bool is_same = is_current(s, since, snapshot);
+    bool is_same = is_current(s, since, snapshot), is_known;
 
     if (is_same)
         since = hf_pages_version_of(snapshot);
-    hf_reply_array(&w->req->reply, 4);
+    hf_reply_array(&w->req->reply, 6);
     hf_reply_int(&w->req->reply, is_same);
-    return hf_sql_pages_reply_version(snapshot, &since, &w->req->reply) || is_same;
+    is_known = hf_sql_pages_reply_version(snapshot, &since, &w->req->reply);
+    hf_reply_int(&w->req->reply, room.pages_max);
+    hf_reply_int(&w->req->reply, room.pages_cap);
+    return is_known || is_same;
 }
 
-static void grant(struct hf_sql_writer *s, struct hf_write *w, struct hf_pages_snapshot *snapshot)
+static void grant(struct hf_sql_writer *s, struct hf_write *w, struct hf_pages_snapshot *snapshot,
+                  struct hf_page_room room)
 {
     const struct hf_sql_pages_request *args = &w->request.pages->args;
     bool is_stale = !is_current(s, args->version, snapshot);
@@ -79,6 +84,7 @@ static void grant(struct hf_sql_writer *s, struct hf_write *w, struct hf_pages_s
                                                     .idle_since_ms = now_ms,
                                                     .keep_ms = is_stale ? args->keep_ms : 0,
                                                     .snapshot = hf_pages_snapshot_ref(snapshot),
+                                                    .room = room,
                                                     .is_idle = true,
                                                     .is_lock = true});
     hf_counter_add(is_stale ? s->all->locks.stale_total : s->all->locks.current_total, 1);
@@ -91,6 +97,7 @@ static void grant(struct hf_sql_writer *s, struct hf_write *w, struct hf_pages_s
 static void try_to_grant(struct hf_sql_writer *s, struct hf_write *w, struct hf_pages_snapshot *snapshot)
 {
     enum hf_clearance clearance = hf_dispatch_clear_sql(w->req, false);
+    struct hf_page_room room = hf_sql_writer_page_room(s, snapshot);
 
     if (clearance == HF_CLEARANCE_LATER)
         return;
@@ -99,8 +106,8 @@ static void try_to_grant(struct hf_sql_writer *s, struct hf_write *w, struct hf_
     } else if (w->is_abandoned || !hf_sql_writer_may_stay_open(s, w->request.user)) {
         hf_reply_error(&w->req->reply, w->is_abandoned ? ERR_BUSY : ERR_TOO_MANY);
         hf_sql_writer_reject(s, w);
-    } else if (reply_version(s, w, snapshot) || w->number <= s->absence.n_confirmed) {
-        grant(s, w, snapshot);
+    } else if (reply_version(s, w, snapshot, room) || w->number <= s->absence.n_confirmed) {
+        grant(s, w, snapshot, room);
     } else { /* R698 */
         hf_reply_free(&w->req->reply);
         hf_database_confirm(s);
@@ -238,7 +245,7 @@ bool hf_lock_answer_at_once(struct hf_sql_writer *s, struct hf_write *w)
     if (kind == HF_SQL_PAGES_UNLOCK)
         hf_reply_ok(&w->req->reply);
     else if (kind == HF_SQL_PAGES_LOCK && w->request.continues)
-        (void)reply_version(s, w, s->open.snapshot);
+        (void)reply_version(s, w, s->open.snapshot, s->open.room);
     else
         return false;
     hf_sql_writer_answer(s, w, 0);

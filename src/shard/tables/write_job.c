@@ -323,6 +323,18 @@ static bool limit_size(const struct hf_write_job *job, struct hf_engine_caller *
     return true;
 }
 
+struct hf_page_room hf_write_job_page_room(const struct hf_write_job *job)
+{
+    struct hf_engine_caller caller = {.is_disk_full = job->is_disk_full};
+    uint64_t cap;
+
+    (void)limit_size(job, &caller);
+    cap = hf_engine_pages_cap(&caller);
+    cap = cap >= UINT32_MAX ? 0 : cap != 0 ? cap : HF_SQL_NO_ROOM;
+    return (struct hf_page_room){caller.pages_max != 0 && caller.pages_max < cap ? caller.pages_max : (uint32_t)cap,
+                                 (uint32_t)cap};
+}
+
 static void describe_limit(const struct hf_write_job *job, struct hf_engine_caller *caller, char *text, size_t size)
 {
     if (job->allowance.max_bytes != 0) {

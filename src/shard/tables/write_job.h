@@ -122,6 +122,14 @@ struct hf_write_job {
     uint64_t verified_term, verified_change; /* in which the engine last verified indexes */
 };
 
+/* The sizes in pages to which a commit of SQL.PAGES can make its database grow; 0 = no limit. */
+struct hf_page_room {
+    uint32_t pages_max; /* unless it leaves fewer pages in use than before */
+    uint32_t pages_cap;
+};
+/* Uses the job's snapshot and its limits of space. */
+struct hf_page_room hf_write_job_page_room(const struct hf_write_job *job);
+
 /* Runs the requests in order. It ends early after one that fails, is a barrier, leaves a transaction open or ends the
  * turn. */
 void hf_write_job_run(struct hf_write_job *job);

@@ -724,6 +724,14 @@ static void copy_room(const struct hf_sql_writer *s, struct hf_write_job *job)
         job->room.pages_max = 0;
 }
 
+struct hf_page_room hf_sql_writer_page_room(const struct hf_sql_writer *s, struct hf_pages_snapshot *snapshot)
+{
+    struct hf_write_job job = {.snapshot = snapshot, .allowance = s->job.allowance};
+
+    copy_room(s, &job);
+    return hf_write_job_page_room(&job);
+}
+
 static bool has_lost_room(const struct hf_sql_writer *s)
 {
     const struct hf_sql_room *room = room_of(s);

@@ -57,6 +57,7 @@ struct hf_open_transaction {
     bool is_idle;                       /* none of its requests is unanswered */
     bool is_lock;                       /* of SQL.PAGES */
     bool has_parts;                     /* the engine has pages of that lock */
+    struct hf_page_room room;           /* when that lock was granted */
     uint64_t keep_ms; /* not 0: the lock was stale, and others wait only this long for its next request */
 };
 
@@ -262,6 +263,7 @@ void hf_sql_writer_break(struct hf_sql_writer *s);
 void hf_sql_writer_submit(struct hf_sql_writer *s, struct hf_job *job);
 /* Takes over last_user and kept_bytes from the job. */
 void hf_sql_writer_note_user(struct hf_sql_writer *s);
+struct hf_page_room hf_sql_writer_page_room(const struct hf_sql_writer *s, struct hf_pages_snapshot *snapshot);
 /* Ends a write that has succeeded. Its reply is set, and `index` is that of its entry, or 0. */
 void hf_sql_writer_answer(struct hf_sql_writer *s, struct hf_write *w, uint64_t index);
 /* Ends a write that has not run. Its reply is set. */

@@ -58,8 +58,8 @@ static bool refuse_growth(struct patching *p)
 
 /* ---- pages ------------------------------------------------------------------------------------------- */
 
-/* The limit of any transaction; check_size has the lower one of those that add data. */
-static uint64_t pages_cap(const struct hf_engine_caller *caller)
+/* check_size has the lower limit of those that add data. */
+uint64_t hf_engine_pages_cap(const struct hf_engine_caller *caller)
 {
     if (caller->is_disk_full)
         return 0;
@@ -76,7 +76,7 @@ static bool may_reach(struct patching *p, uint32_t n_pages)
 
     if (n_pages <= overlay_size(&e->overlay))
         return true;
-    if (n_pages > pages_cap(&e->caller))
+    if (n_pages > hf_engine_pages_cap(&e->caller))
         return refuse_growth(p);
     if (n_pages > PAGES_MAX || (new_bytes > e->caller.limits.temporary_bytes && new_bytes > HF_SQL_CHANGES_BYTES_MIN))
         return patch_fail(p, HF_E_LIMIT);
@@ -232,7 +232,7 @@ static bool settle(struct patching *p, uint32_t n_pages, bool compacts)
     overlay_truncate(o, n_pages);
     overlay_extend(o, n_pages > n_before ? n_pages : n_before);
     if (compacts && n_pages <= n_before) /* the copies of moved pages last only until the steps of VACUUM */
-        e->caller.pages_max = (uint32_t)hf_min_u64(pages_cap(&e->caller), PAGES_MAX);
+        e->caller.pages_max = (uint32_t)hf_min_u64(hf_engine_pages_cap(&e->caller), PAGES_MAX);
     e->vfs.may_add_data = true;
     rc = vfs_prepare_commit(&e->vfs, compacts);
     has_moved = e->vfs.has_relocated;

@@ -39,4 +39,7 @@ HF_MUST_CHECK bool hf_engine_patch(struct hf_engine *e, const struct hf_engine_c
 HF_MUST_CHECK bool hf_engine_commit_patch(struct hf_engine *e, const struct hf_engine_caller *caller,
                                           const struct hf_patch_commit *commit, struct hf_patch_result *out);
 
+/* The size beyond which no commit of this caller can make the database grow, not even a deletion. */
+uint64_t hf_engine_pages_cap(const struct hf_engine_caller *caller);
+
 #endif
