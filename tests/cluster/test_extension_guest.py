@@ -413,7 +413,8 @@ def test_commands_commit_with_the_rows_or_alone():
         db.execute(PUSH, app.name, "alone")
         for wrong in f'["INCR", "{app.name}"]', '["FLUSHALL"]', '["NOSUCH"]':
             db.script("BEGIN; INSERT INTO t VALUES (8)")
-            db.execute(PUSH, app.name, "undone")
+            for _ in range(1 if "INCR" in wrong else 16):  # later rows are checked only at the commit
+                db.execute(PUSH, app.name, "undone")
             db.execute("INSERT INTO hf_commands VALUES (?)", wrong)
             assert db.value("SELECT last_insert_rowid()") == 2
             db.error("COMMIT")
