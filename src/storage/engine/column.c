@@ -146,6 +146,16 @@ bool column_replace(struct hf_slice create, const struct column_change *change, 
     return false;
 }
 
+struct hf_slice column_without_order(struct hf_slice key)
+{
+    struct hf_slice rest = key, last = {0};
+
+    while (rest.len != 0)
+        last = hf_ddl_token(&rest);
+    return hf_slice_is(last, "asc") || hf_slice_is(last, "desc") ? hf_slice(key.ptr, (size_t)(last.ptr - key.ptr))
+                                                                 : key;
+}
+
 void column_visit_stored(struct hf_slice create,
                          void (*cb)(void *data, struct hf_slice name, struct hf_slice expression), void *data)
 {

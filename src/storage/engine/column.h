@@ -20,6 +20,8 @@ bool column_parse_change(struct hf_slice sql, struct column_change *out);
 bool column_replace(struct hf_slice create, const struct column_change *change, struct hf_buf *out);
 /* Removes an item of a list, and the comma or closing parenthesis after it. Reports whether that was a comma. */
 bool column_take_item(struct hf_slice *list, struct hf_slice *item);
+/* Removes ASC or DESC from a key of an index. */
+struct hf_slice column_without_order(struct hf_slice key);
 /* Visits the stored generated columns of a CREATE TABLE statement. */
 void column_visit_stored(struct hf_slice create,
                          void (*cb)(void *data, struct hf_slice name, struct hf_slice expression), void *data);

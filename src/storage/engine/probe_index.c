@@ -221,15 +221,6 @@ static void visit_whole(const struct visit *v, struct hf_slice text, enum probe_
     visit_parts(v, &text, 0);
 }
 
-static struct hf_slice without_order(struct hf_slice key)
-{
-    struct hf_slice rest = key, last = {0};
-
-    while (rest.len != 0)
-        last = next(&rest);
-    return is_among(last, " asc desc ") ? between(key.ptr, last.ptr) : key;
-}
-
 void probe_index_visit(const struct probe_index *x, void (*cb)(void *data, struct hf_slice text, enum probe_role role),
                        void *data)
 {
@@ -244,7 +235,7 @@ void probe_index_visit(const struct probe_index *x, void (*cb)(void *data, struc
     }
     for (bool has_more = true; has_more;) {
         has_more = column_take_item(&text, &item);
-        visit_whole(&v, without_order(item), PROBE_VALUE);
+        visit_whole(&v, column_without_order(item), PROBE_VALUE);
     }
     if (hf_slice_is(next(&text), "where") && !column_take_item(&text, &item))
         visit_whole(&v, item, PROBE_CONDITION);
