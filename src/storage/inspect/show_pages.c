@@ -29,6 +29,9 @@ static int attach(struct hf_show *s, struct show_pages *p, char *why, size_t why
     pages_vfs_register(&p->vfs, p->snapshot);
     sql = hf_asprintf("ATTACH '%s' AS tables", p->vfs.uri);
     show_restrict(s, false);
+    /* Older versions do not mark the JSON functions as innocuous, and would refuse the whole schema. The connection
+     * only reads, and functions with side effects remain refused in a schema. */
+    sqlite3_db_config(s->db, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 1, NULL);
     sqlite3_progress_handler(s->db, ATTACH_INSTRUCTIONS_MAX, interrupt, NULL);
     rc = sqlite3_exec(s->db, sql, NULL, NULL, NULL);
     sqlite3_progress_handler(s->db, 0, NULL, NULL);
