@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Computed indexes when the program's SQLite or functions differ from the server's, and schemas that only the program
-can compute (R736 to R741). NEWER_SQLITE is the path of a current libsqlite3.so.0."""
+can compute (R736 to R741, R890). NEWER_SQLITE is the path of a current libsqlite3.so.0."""
 import json
 import os
 import random
@@ -9,7 +9,7 @@ from contextlib import closing
 
 import tenants
 from extension import Program, uri
-from harness import Cluster, ReplyError, at, run_tests, tool, wait_for
+from harness import Cluster, ReplyError, Skip, at, run_tests, tool, wait_for
 from newer_sqlite import newer_environment
 from operations import lead
 from releases import level
@@ -320,6 +320,82 @@ def test_a_schema_with_the_functions_collations_and_modules_of_its_program():
             with open_local(f"{source}.{i}") as local:
                 assert contents(local)[:-1] == expected[:-1]
         assert contents(made)[:-1] == expected[:-1]
+
+
+DOCUMENTS = """
+    CREATE TABLE d(id INTEGER PRIMARY KEY, body TEXT, x REAL); CREATE UNIQUE INDEX d_n ON d(body ->> 'n' DESC, x);
+    CREATE INDEX d_some ON d(x) WHERE json_extract(d.body, '$.n') > 1 -- a comment
+    ; CREATE INDEX d_length ON d(length(body));
+    CREATE TABLE [w"%](a, [b c] TEXT, body, n AS (body ->> 'n') UNIQUE, PRIMARY KEY ([b c], a)) WITHOUT ROWID;
+    CREATE TABLE s(body BLOB, n INT AS (body ->> 'n') STORED UNIQUE); CREATE TABLE plain(a UNIQUE);
+    CREATE TRIGGER spread AFTER INSERT ON d BEGIN
+        INSERT INTO [w"%] VALUES (new.id, 'b', new.body); INSERT INTO s VALUES (new.body); END;
+"""
+
+
+def need_library_without_json5(node):
+    if rows(node, "SELECT count(*) FROM pragma_function_list WHERE name = 'json_error_position'") != [[0]]:
+        raise Skip("the server's SQLite can read JSON5")
+
+
+def export_and_import(node, directory):
+    """An imported database has no record, so the leader verifies it as after a change of its library."""
+    path = os.path.join(directory, "export.db")
+    succeed("export", "--sqlite", path, *at(node))
+    code, _, err = tool("import", path, "--existing", "replace", *at(node))
+    assert code == 0, err
+    os.remove(path)
+    return err
+
+
+def test_indexes_on_values_that_only_the_program_can_read():
+    with Cluster(1) as c, Program(c, **newer_environment()) as p:
+        node, db, saved = c.leader(), p.connect(), os.path.join(c.dir, "saved")
+        need_library_without_json5(node)
+        db.script(DOCUMENTS + """INSERT INTO d(body) VALUES ('{"n": 1}'), (jsonb('{"n": 2}')), ('{n: 3}'), (NULL),
+                                                            ('{"n": 5}')""")
+        code, out, err = tool("check", *at(node))
+        assert code == 0 and "table d: not checked: SQLITE_ERROR malformed JSON; run PRAGMA" in err, (out, err)
+        succeed("backup", "--out", saved, *at(node))
+        assert succeed("sql", saved, "SELECT count(*) FROM d; SELECT max(n) FROM s") == "5\n5\n"
+        err = export_and_import(node, c.dir)
+        assert "table d (malformed JSON) was not checked" in err and "plain" not in err, err
+
+        db.execute("""INSERT INTO d(body) VALUES (jsonb('{"n": 6}'))""")
+        verifications = metric(node, "index_verifications_total")
+        sql(node, """INSERT INTO d(body) VALUES ('{"n": 7}'); DELETE FROM d WHERE id = 1""")
+        assert "malformed JSON" in error_of(node, "SQL.EXEC", "DELETE FROM d WHERE id = 2")
+        db.execute("DELETE FROM d WHERE id = 2")
+        assert rows(node, "SELECT id FROM d INDEXED BY d_n WHERE body ->> 'n' = 7") == [[7]]
+        assert db.value("PRAGMA integrity_check") == "ok" and tool("check", *at(node))[0] == 0
+        assert metric(node, "index_verifications_total") == verifications > 0 and metric(node, "index_faults") == 0
+
+
+def test_a_value_that_only_the_program_can_read_hides_no_difference():
+    """R890. The row that the libraries compute differently follows the one for which the leader fails."""
+    text = "(body ->> 'n') || ''"
+    with Cluster(1) as c, Program(c) as p:
+        node = c.leader()
+        need_library_without_json5(node)
+        restart(node, newer_environment())
+        sql(node, f"""CREATE TABLE k(body); CREATE INDEX k_text ON k({text});
+                      CREATE TABLE p(body); CREATE INDEX p_long ON p(body) WHERE length({text}) > 3;
+                      CREATE TABLE q(body); CREATE INDEX q_short ON q(body) WHERE length({text}) = 3;
+                      CREATE TABLE s(body, x, note, n AS (body ->> 'n') STORED, t AS (x || '') STORED UNIQUE);
+                      INSERT INTO k VALUES (jsonb('{{"n": 1}}')), ('{{"n": 0.30000000000000004}}');
+                      INSERT INTO p SELECT * FROM k; INSERT INTO q SELECT * FROM k;
+                      INSERT INTO s VALUES (jsonb('1'), {ODD}, 0)""")
+        restart(node, {})
+        for table in "kpq":
+            message = error_of(node, "SQL.EXEC", f"DELETE FROM {table}")
+            assert "cannot be rebuilt for the leader's SQLite (malformed JSON)" in message, (table, message)
+        code, out, _ = tool("check", *at(node))
+        assert code == 1 and all(f"table {table}: failed" in out for table in "kpq"), out
+        db = p.connect()
+        assert "drop them" in refusal(db, "INSERT INTO k VALUES (NULL)")
+        db.script("DROP INDEX k_text; DROP INDEX p_long; DROP INDEX q_short; INSERT INTO k VALUES (NULL)")
+        sql(node, "UPDATE s SET body = '1'")
+        assert rows(node, "PRAGMA integrity_check") == [[b"ok"]]
 
 
 def test_an_import_keeps_the_order_of_a_collation_and_checks_the_other_tables():

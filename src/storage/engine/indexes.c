@@ -108,7 +108,7 @@ static void end_work(struct hf_engine *e, const struct computed_table *t, int rc
     budget_end_statement(&e->budget, UINT64_MAX);
     if (cause == NULL)
         cause = e->vfs.message != NULL ? e->vfs.message : sqlite3_errmsg(e->db);
-    if (rc != SQLITE_OK)
+    if (rc != SQLITE_OK) /* holdfast check recognizes a barred index by the first two words */
         snprintf(x->report.fault, sizeof x->report.fault,
                  "the indexes of the table %.100s cannot be rebuilt for the leader's SQLite (%.200s); remove the "
                  "cause, or drop them",

@@ -12,7 +12,7 @@
 struct computed_table {
     struct computed_table *next;
     struct hf_buf indexes, roots; /* of its computed indexes: the names, each with a zero byte; the u32 root pages */
-    struct hf_buf outdated_sql;   /* the condition that a stored value of a row is outdated; may be empty */
+    struct hf_buf outdated_sql;   /* for each stored column, the condition that it is outdated, with a zero byte */
     bool has_rowids;
     bool has_not_null_key; /* SQLite then deletes any entry with an equal key from that unique index */
     /* What the writer has found. */
@@ -49,7 +49,8 @@ void indexes_after_statement(struct hf_engine *e, enum statement_kind kind, bool
 int reindex_list(struct hf_engine *e, struct computed_table **out);
 void reindex_free(struct computed_table *tables);
 /* Rebuilds the table's computed indexes unless they match its rows, and sets has_duplicates. Those that need a function
- * or collation of a program are left as they are (R739). After an error, the caller must close the connection. */
+ * or collation of a program are left as they are (R739), and so are those that fail for some rows and match the others.
+ * After an error, the caller must close the connection. */
 int reindex_verify(struct hf_engine *e, struct computed_table *t);
 /* Clears *matches if a partial index has surplus entries, which integrity_check misses in newer versions. The table
  * must have passed that check. */

@@ -115,7 +115,8 @@ static int begin(struct probe *p)
     return rc == SQLITE_OK ? put_cases(p) : rc;
 }
 
-/* A row for which an expression fails is not written. Whether a part is NULL or 0 need not matter for the whole. */
+/* This library writes no row for which an expression fails, so it has no result to compare. Whether a part is NULL or 0
+ * need not matter for the whole. */
 static uint64_t run_case(struct probe *p, sqlite3_stmt *stmt, uint32_t i, enum probe_role role)
 {
     uint64_t digest = 0;

@@ -142,8 +142,8 @@ static void add_stored_column(void *data, struct hf_slice name, struct hf_slice 
     sqlite3_finalize(stmt);
     if (is_missing(s->e, rc))
         return;
-    hf_buf_printf(sql, "%st.%.*s COLLATE BINARY IS NOT +(%.*s)", sql->len != 0 ? " OR " : "", (int)name.len,
-                  (const char *)name.ptr, (int)expression.len, (const char *)expression.ptr);
+    hf_buf_printf(sql, "t.%.*s COLLATE BINARY IS NOT +(%.*s)%c", (int)name.len, (const char *)name.ptr,
+                  (int)expression.len, (const char *)expression.ptr, 0);
 }
 
 static int describe(struct hf_engine *e, struct computed_table *t)
@@ -184,8 +184,6 @@ int reindex_list(struct hf_engine *e, struct computed_table **out)
             hf_buf_put_u32(&t->roots, (uint32_t)sqlite3_column_int64(stmt, 2));
         } else if (e->config.is_writer) {
             column_visit_stored(hf_slice_str(text), add_stored_column, &(struct stored_columns){e, t});
-            if (t->outdated_sql.len != 0)
-                hf_buf_put_u8(&t->outdated_sql, 0);
         }
     }
     sqlite3_finalize(stmt);
@@ -204,6 +202,55 @@ void reindex_free(struct computed_table *tables)
         hf_buf_free(&t->outdated_rows);
         hf_free(t);
     }
+}
+
+/* ---- single rows ------------------------------------------------------------------------------------- */
+
+/* A program's SQLite can compute an expression for values on which this one fails, such as JSONB or JSON5. One such row
+ * ends a statement for the whole table, so the others are then examined one at a time. */
+struct row_scan {
+    sqlite3_stmt *rows; /* returns whether a row has a text or a BLOB, and its key */
+    char *is_this;      /* a condition whose parameters are that key */
+};
+
+static int scan_begin(struct hf_engine *e, const char *table, struct row_scan *s)
+{
+    static const char query[] =
+        "WITH t(n) AS (VALUES (%Q)), p AS (SELECT seqno, name FROM t, temp.pragma_index_info(n)), "
+        "k AS (SELECT * FROM p UNION ALL SELECT 0, '_rowid_' WHERE NOT EXISTS (SELECT 1 FROM p)) "
+        "SELECT (SELECT group_concat(printf('typeof(\"%%w\") IN (''text'', ''blob'')', name)) "
+        "FROM t, temp.pragma_table_info(n)), group_concat(printf('\"%%w\"', name)), "
+        "group_concat(printf('\"%%w\" IS ?%%d', name, seqno + 1), ' AND ') FROM k";
+    sqlite3_stmt *stmt;
+    int rc = prepare(e, &stmt, query, table);
+
+    *s = (struct row_scan){0};
+    if (next_row(stmt, &rc)) {
+        const char *types = text_of(stmt, 0, &rc), *key = text_of(stmt, 1, &rc);
+
+        s->is_this = sqlite3_mprintf("%s", text_of(stmt, 2, &rc));
+        if (rc == SQLITE_OK)
+            rc = prepare(e, &s->rows, "SELECT 1 IN (%s), %s FROM main.\"%w\" NOT INDEXED", types, key, table);
+    }
+    return finish(e, stmt, rc == SQLITE_OK && s->is_this == NULL ? SQLITE_NOMEM : rc);
+}
+
+/* Runs `test`, which uses is_this, for each row until it is true, and frees both. Numbers have no newer format, so a
+ * failure for a row without texts and BLOBs counts as true. */
+static int scan_find(struct hf_engine *e, struct row_scan *s, sqlite3_stmt *test, int rc, bool *is_found)
+{
+    while (!*is_found && next_row(s->rows, &rc)) {
+        for (int i = 1; i < sqlite3_column_count(s->rows) && rc == SQLITE_OK; i++)
+            rc = sqlite3_bind_value(test, i, sqlite3_column_value(s->rows, i));
+        *is_found = next_row(test, &rc) && sqlite3_column_int(test, 0) != 0;
+        (void)sqlite3_reset(test);
+        if (rc == SQLITE_ERROR) {
+            *is_found = sqlite3_column_int(s->rows, 0) == 0;
+            rc = SQLITE_OK;
+        }
+    }
+    sqlite3_free(s->is_this);
+    return finish(e, s->rows, finish(e, test, rc));
 }
 
 /* ---- rebuilding -------------------------------------------------------------------------------------- */
@@ -263,6 +310,52 @@ static int rebuild_with_duplicates(struct hf_engine *e, const char *index)
     return rc == SQLITE_OK ? run(e, "DROP INDEX %s", twin) : rc;
 }
 
+/* Looks for a row that this library can compute, and whose entry is missing or surplus. SQLite does not evaluate the
+ * condition of a partial index when it searches that index. */
+static int find_differing_row(struct hf_engine *e, const char *table, const char *index, bool *is_found)
+{
+    static const char query[] = "SELECT EXISTS (SELECT 1 FROM main.\"%w\" NOT INDEXED WHERE %s AND (%s\n)) != "
+                                "EXISTS (SELECT 1 FROM main.\"%w\" INDEXED BY \"%w\" WHERE %s AND (%s\n) AND (%s) IS "
+                                "(SELECT %s FROM main.\"%w\" NOT INDEXED WHERE %s))";
+    struct hf_buf definition = {0}, keys = {0};
+    struct hf_slice text, key;
+    struct row_scan s = {0};
+    sqlite3_stmt *test = NULL;
+    const char *condition;
+    int rc = read_definition(e, index, &definition);
+
+    text = text_after((const char *)definition.data, "(");
+    for (bool has_more = true; has_more;) {
+        has_more = column_take_item(&text, &key);
+        key = column_without_order(key);
+        hf_buf_printf(&keys, "%.*s\n%c", (int)key.len, (const char *)key.ptr, has_more ? ',' : 0);
+    }
+    condition = hf_slice_is(hf_ddl_token(&text), "where") ? (const char *)text.ptr : "1";
+    if (rc == SQLITE_OK)
+        rc = scan_begin(e, table, &s);
+    if (rc == SQLITE_OK)
+        rc = prepare(e, &test, query, table, s.is_this, condition, table, index, s.is_this, condition, keys.data,
+                     keys.data, table, s.is_this);
+    hf_buf_free(&definition);
+    hf_buf_free(&keys);
+    return scan_find(e, &s, test, rc, is_found);
+}
+
+/* REINDEX computes all keys before it changes a page. An index that it cannot compute is kept if it is right for the
+ * other rows. Otherwise REINDEX fails once more, which leaves the cause in the connection. */
+static int rebuild_index(struct hf_engine *e, const char *table, const char *index, bool *has_rebuilt)
+{
+    bool differs = false;
+    int rc = run(e, "REINDEX main.\"%w\"", index);
+
+    if (is_missing(e, rc))
+        return SQLITE_OK;
+    if (rc == SQLITE_ERROR && find_differing_row(e, table, index, &differs) == SQLITE_OK && !differs)
+        return SQLITE_OK;
+    *has_rebuilt = true;
+    return rc == SQLITE_ERROR ? run(e, "REINDEX main.\"%w\"", index) : rc;
+}
+
 static int rebuild(struct hf_engine *e, struct computed_table *t)
 {
     int rc = run(e, "SAVEPOINT rebuild");
@@ -271,11 +364,7 @@ static int rebuild(struct hf_engine *e, struct computed_table *t)
     for (size_t at = 0; at < t->indexes.len && rc == SQLITE_OK;) {
         const char *index = (const char *)t->indexes.data + at;
 
-        rc = run(e, "REINDEX main.\"%w\"", index);
-        if (is_missing(e, rc))
-            rc = SQLITE_OK;
-        else
-            has_rebuilt = true;
+        rc = rebuild_index(e, t->name, index, &has_rebuilt);
         if (rc == SQLITE_CONSTRAINT && sqlite3_extended_errcode(e->db) != SQLITE_CONSTRAINT_DATATYPE) {
             t->has_duplicates = true;
             e->vfs.record.flags |= HF_COMPUTED_DUPLICATES;
@@ -381,19 +470,46 @@ int reindex_verify(struct hf_engine *e, struct computed_table *t)
     return rc != SQLITE_OK || matches ? rc : rebuild(e, t);
 }
 
+/* A column that cannot be computed must not hide an outdated one in the same row, so each has its own scan. */
+static int find_outdated_by_rows(struct hf_engine *e, const struct computed_table *t, bool *is_found)
+{
+    const char *condition = (const char *)t->outdated_sql.data, *end = condition + t->outdated_sql.len;
+    int rc = SQLITE_OK;
+
+    for (; condition < end && rc == SQLITE_OK; condition += strlen(condition) + 1) {
+        sqlite3_stmt *test = NULL;
+        struct row_scan s;
+
+        rc = scan_begin(e, t->name, &s);
+        if (rc == SQLITE_OK)
+            rc = prepare(e, &test, "SELECT %s FROM main.\"%w\" AS t NOT INDEXED WHERE %s", condition, t->name,
+                         s.is_this);
+        rc = scan_find(e, &s, test, rc, is_found);
+    }
+    return rc;
+}
+
 void reindex_find_outdated(struct hf_engine *e, struct computed_table *t)
 {
     size_t bytes_max = t->has_rowids ? OUTDATED_ROWS_MAX * sizeof(int64_t) : 0;
+    struct hf_buf any = {0};
     sqlite3_stmt *stmt;
     int rc;
 
     if (t->outdated_sql.len == 0)
         return;
-    rc = prepare(e, &stmt, "SELECT %s FROM main.\"%w\" AS t NOT INDEXED WHERE %s %s", t->has_rowids ? "_rowid_" : "0",
-                 t->name, t->outdated_sql.data, t->has_rowids ? "ORDER BY 1" : "");
+    for (size_t at = 0; at < t->outdated_sql.len; at += strlen((const char *)t->outdated_sql.data + at) + 1)
+        hf_buf_printf(&any, "%s%s", at != 0 ? " OR " : "", (const char *)t->outdated_sql.data + at);
+    rc = prepare(e, &stmt, "SELECT %s FROM main.\"%w\" AS t NOT INDEXED WHERE %.*s %s", t->has_rowids ? "_rowid_" : "0",
+                 t->name, (int)any.len, any.data, t->has_rowids ? "ORDER BY 1" : "");
+    hf_buf_free(&any);
     while (t->outdated_rows.len <= bytes_max && next_row(stmt, &rc))
         hf_buf_put(&t->outdated_rows, &(int64_t){sqlite3_column_int64(stmt, 0)}, sizeof(int64_t));
-    t->has_outdated = finish(e, stmt, rc) != SQLITE_OK || t->outdated_rows.len != 0;
+    rc = finish(e, stmt, rc);
+    t->has_outdated = t->outdated_rows.len != 0;
     if (rc != SQLITE_OK || t->outdated_rows.len > bytes_max)
         hf_buf_free(&t->outdated_rows);
+    if (rc == SQLITE_ERROR)
+        rc = find_outdated_by_rows(e, t, &t->has_outdated);
+    t->has_outdated |= rc != SQLITE_OK;
 }

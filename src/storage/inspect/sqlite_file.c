@@ -50,10 +50,12 @@ static int report(void *data)
     return !c->progress->report(c->progress->data, c->is_checking, done < c->total ? done : c->total, c->total);
 }
 
-/* Reports whether the last statement has failed only because it needs the database's program. */
+/* Reports whether the last statement has failed only because it needs the database's program. In the check, damage has
+ * other codes, so an expression has failed for a value that the program's SQLite can read, such as JSONB. */
 static bool needs_program(const struct conversion *c)
 {
-    return c->allows_missing && hf_dialect_is_missing(sqlite3_errmsg(c->r.db));
+    return c->allows_missing && (hf_dialect_is_missing(sqlite3_errmsg(c->r.db)) ||
+                                 (c->is_checking && sqlite3_errcode(c->r.db) == SQLITE_ERROR));
 }
 
 static int fail(const struct conversion *c, int sqlite_rc, const char *doing)

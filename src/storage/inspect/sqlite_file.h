@@ -8,7 +8,8 @@
 struct hf_sqlite_file_progress {
     /* Receives the bytes copied and an estimate of their total. Returning false cancels (HF_E_CANCELED). */
     bool (*report)(void *data, bool is_checking, uint64_t done, uint64_t total);
-    /* Receives each table that needs a function, collation or module of its program, with SQLite's message. */
+    /* Receives each table that needs a function, collation or module of its program, or has a value for which one of
+     * its expressions fails, with SQLite's message. */
     void (*note_missing)(void *data, const char *table, const char *message);
     /* In such a database, receives each table whose check has ended at the limit of complaints, none of them damage. */
     void (*note_unfinished)(void *data, const char *table);

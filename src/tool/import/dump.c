@@ -33,6 +33,8 @@ static const char *advise(const struct dump *d, const char *error)
         return "; this is a dump of another database system, so export its tables as CSV";
     if (strncmp(error, "no such table", strlen("no such table")) == 0)
         return "; a dump must create its tables, and `holdfast sql` runs statements on existing ones";
+    if (strcmp(error, "malformed JSON") == 0)
+        return "; JSONB and JSON5 can need a newer SQLite, so import the database's file instead of its dump";
     return "";
 }
 

@@ -4,7 +4,6 @@
 
 #include "base/json.h"
 #include "dialect/complaints.h"
-#include "dialect/missing.h"
 #include "tool/sql_database.h"
 #include "tool/targets.h"
 
@@ -43,12 +42,12 @@ static bool is_limit(const char *error)
     return strstr(error, ": OVERLOADED ") != NULL; /* after the client's own attempts */
 }
 
-/* SQLite checks all indexes of a table or none. */
-static bool needs_program(const char *error)
+/* SQLite checks all indexes of a table or none. Its check gives this code for a missing function or collation, and for
+ * an expression that fails for a value such as JSONB. A node also uses it for an index that it has barred. */
+static bool needs_program(const struct index_check *c, const char *error)
 {
-    const char *message = strchr(error, ' ');
-
-    return message != NULL && hf_dialect_is_missing(message + 1);
+    return c->indexes != NULL && hf_has_prefix_str(hf_slice_str(error), "SQLITE_ERROR ") &&
+           !hf_has_prefix_str(hf_slice_str(error), "SQLITE_ERROR the index");
 }
 
 /* Newer versions of SQLite end the check at a generated value of another type in a STRICT table. */
@@ -60,7 +59,7 @@ static bool is_about_a_type(const char *error)
 static void report(struct index_check *c, const char *database, const char *table, const char *result,
                    const char *detail)
 {
-    bool is_warning = c->only_warns || is_limit(detail) || needs_program(detail) || is_about_a_type(detail);
+    bool is_warning = c->only_warns || is_limit(detail) || needs_program(c, detail) || is_about_a_type(detail);
     struct hf_buf warning = {0}, *out = is_warning ? &warning : c->faults;
 
     if (strncmp(detail, "NOPERM", 6) == 0 || strncmp(detail, "SQLITE_AUTH", 11) == 0) {
@@ -83,7 +82,7 @@ static void report(struct index_check *c, const char *database, const char *tabl
         put_printable(out, ", table ", table);
         put_printable(out, ": ", out == c->faults ? result : "not checked");
         put_printable(out, ": ", detail);
-        if (c->indexes != NULL && needs_program(detail))
+        if (needs_program(c, detail))
             put_printable(out, "; run PRAGMA integrity_check in the program to check ", c->indexes);
         hf_buf_put_u8(out, '\n');
     }
