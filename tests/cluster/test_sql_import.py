@@ -16,6 +16,7 @@ import zipfile
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, at, need_crash_points, run_tests  # noqa: E402
+from tool_runs import refuse, succeed  # noqa: E402
 
 SCHEMA = """
     CREATE TABLE "child rows"(id INTEGER PRIMARY KEY AUTOINCREMENT, parent REFERENCES parent(id), note TEXT,
@@ -305,6 +306,32 @@ def test_dumps_compressed_files_and_added_tables():
         check_dumps(u, expected)
         check_compressions(u, expected)
         check_additions(c, expected)
+
+
+def test_a_file_of_zero_bytes_is_a_new_database_and_replaces_nothing():
+    with Cluster(1) as c:
+        u = User(c)
+        c.settle()
+        for name in "new.db", "new.SQLite3", "data", "appendonly.aof", "backup.zst", "cut.db", "cut.db-wal":
+            u.save(name, "")
+        u.create("header", "PRAGMA journal_mode = WAL")
+        for i, name in enumerate(["new.db", "data", "header"]):
+            assert "imported a SQL database" in u.run("import", name, "--sql-database", f"d{i}")
+            u.node.call("SQL.EXEC", "DATABASE", f"d{i}", "CREATE TABLE t(a)")
+        for args in ["new.SQLite3"], ["data", "--tables", "--existing", "replace"], ["header"]:
+            assert "imported a SQL database" in u.run("import", *args)
+        assert "has no SQL tables" in u.run("import", "data", "--add", code=1)
+        assert "is empty" in u.run("import", "data", code=1)
+        for name in "appendonly.aof", "backup.zst", "cut.db", "-", u.save("new.db.gz", gzip.compress(b"")):
+            assert "is empty" in u.run("import", name, "--sql-database", "other", code=1), name
+        assert u.read("new.db") == u.read("cut.db-wal") == b""
+
+        u.execute("CREATE TABLE t(a)")
+        assert "never replaces" in u.run("import", "new.db", "--existing", "replace", code=1)
+        assert u.query("SELECT name FROM sqlite_schema") == [["t"]]
+        command = "tenant", "import", "acme", os.path.join(u.dir, "new.db"), "--yes", *at(u.node)
+        succeed(*command)
+        refuse("never replaces", *command)
 
 
 if __name__ == "__main__":

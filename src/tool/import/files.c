@@ -218,8 +218,6 @@ bool import_open_files(struct import_files *f, const char *path, struct hf_input
         return open_manifest(f, path);
     if (!in->name && !hf_input_open(in, path))
         return false;
-    if (in->bytes.len == 0)
-        return hf_tool_fail(false, "%s is empty", in->name);
     bytes = in->bytes;
     in->bytes = hf_slice(NULL, 0);
     return add_file(f, in->name, bytes, true) && (f->is_single || check_completeness(f, path, in->name));

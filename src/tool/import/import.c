@@ -164,7 +164,7 @@ static const char *complete_request(struct request *r)
         return "--topic-prefix takes letters, digits, '.', '_' and '-'";
     p->has_keys = p->has_keys || p->key_patterns.len != 0 || p->database != UINT64_MAX;
     p->has_tables = p->has_tables || (is_sql_file(r) && p->table_patterns.len == 0);
-    if (r->has_sql_database && p->table_patterns.len == 0) {
+    if (r->operand.names_database && p->table_patterns.len == 0) {
         if (r->kind == SOURCE_RDB && (r->operand.input.name || access(r->from.archive, R_OK) == 0))
             return "--sql-database does not apply to a file of Redis";
         p->has_tables = r->kind != SOURCE_RDB || p->has_tables;
@@ -410,7 +410,7 @@ static int run_stored(struct hf_tool *tool, struct request *r)
     if ((r->plan.has_users || r->plan.has_settings || hf_tool_is_named_database(tool->sql_database)) &&
         hf_tool_refuses_tenant(tool, "--users, --settings and --sql-database"))
         return HF_TOOL_USAGE;
-    r->has_sql_database = tool->sql_database != NULL;
+    r->operand.names_database = tool->sql_database != NULL;
     r->operand.input.tmp = r->replay.tmp;
     if (!import_identify(&r->operand, r->from.archive, &r->plan, &r->kind))
         return HF_TOOL_FAILED;

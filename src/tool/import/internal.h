@@ -263,6 +263,8 @@ int import_add_tables(struct import *im, struct hf_pages_db *db);
 
 /* Whether this is a regular file that begins like a SQLite database. */
 bool import_is_sqlite_file(const char *path);
+/* Whether this is a regular file of zero bytes. A failed copy also leaves one, so it never replaces any data. */
+bool import_is_empty_file(const char *path);
 /* Both return the exit code. The temporary copy of a file is next to it, unless `tmp` names a directory. */
 int import_sqlite_file(struct import *im, const char *path, const char *name, const char *tmp);
 int import_snapshot(struct import *im, struct hf_pages_snapshot *snapshot);

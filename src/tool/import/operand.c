@@ -7,6 +7,7 @@
 #include "data/backup_set.h"
 #include "import/files.h"
 #include "import/table.h"
+#include "inspect/sqlite_file.h"
 #include "pipeline/ddl.h"
 #include "replay/moment.h"
 
@@ -70,6 +71,26 @@ static bool has_csv_options(const struct csv_options *o)
            o->is_text || o->fills || o->omits_unknown;
 }
 
+static bool has_any_extension(const char *name, const char *const *extensions)
+{
+    while (*extensions && !csv_has_extension(name, *extensions))
+        extensions++;
+    return *extensions != NULL;
+}
+
+/* SQLite writes nothing to a new database until its first change. An empty pipe, compressed file or backup is the
+ * result of a failure, and so is an empty file with a WAL, which SQLite would delete. */
+static bool is_new_database(const struct import_operand *o, const struct import_plan *plan)
+{
+    static const char *const own[] = {".db", ".db3", ".sqlite", ".sqlite3", NULL};
+    static const char *const foreign[] = {".aof", ".rdb", ".gz", ".zst", ".zstd", NULL};
+    const char *name = o->input.name;
+
+    return strcmp(name, HF_INPUT_STDIN) != 0 && import_is_empty_file(name) && !hf_sqlite_file_has_wal(name) &&
+           !has_any_extension(name, foreign) &&
+           (has_any_extension(name, own) || o->adds || o->names_database || (plan->has_tables && !plan->is_staged));
+}
+
 /* The content decides if it has a signature, and otherwise --format, then the name. */
 static enum source_kind classify(const struct import_operand *o, const struct import_plan *plan)
 {
@@ -88,7 +109,9 @@ static enum source_kind classify(const struct import_operand *o, const struct im
         return SOURCE_CSV;
     if (csv_has_extension(in->name, ".sql") || begins_like_sql(in->bytes))
         return SOURCE_DUMP;
-    return has_csv_options(&o->csv.options) || plan->table_patterns.len != 0 ? SOURCE_CSV : SOURCE_RDB;
+    if (has_csv_options(&o->csv.options) || plan->table_patterns.len != 0)
+        return SOURCE_CSV;
+    return is_new_database(o, plan) ? SOURCE_SQLITE : SOURCE_RDB;
 }
 
 bool import_identify(struct import_operand *o, const char *path, const struct import_plan *plan, enum source_kind *kind)
@@ -105,7 +128,7 @@ bool import_identify(struct import_operand *o, const char *path, const struct im
     if (!hf_input_open(&o->input, path))
         return false;
     *kind = classify(o, plan);
-    return true;
+    return *kind != SOURCE_RDB || o->input.bytes.len != 0 || hf_tool_fail(false, "%s is empty", o->input.name);
 }
 
 void import_close_operand(struct import_operand *o)

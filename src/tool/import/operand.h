@@ -13,7 +13,7 @@ struct import_operand {
     /* From the command line. */
     const char *format;
     struct csv_import csv;
-    bool adds;
+    bool adds, names_database;
     /* Set by import_identify. input.name is NULL unless the operand is a single file. */
     struct hf_input input;
     /* Set by import_open_database. */

@@ -19,7 +19,7 @@ struct request {
     struct import_operand operand;
     enum source_kind kind;
     const char *existing;
-    bool keeps, has_sql_database;
+    bool keeps;
     char again[HF_TIME_SIZE + 16]; /* the option that selects the same moment, or "" */
 };
 

@@ -5,6 +5,7 @@
 #include "base/crashpoint.h"
 #include "base/mem.h"
 #include "base/sqlite_version.h"
+#include "dialect/missing.h"
 #include "entry/entry.h"
 #include "inspect/sqlite_file.h"
 #include "sql/sql.h"
@@ -28,6 +29,7 @@ struct transfer {
     uint64_t id;
     bool is_in_doubt;
     bool is_empty; /* the only page is generated */
+    bool never_replaces;
 };
 
 /* ---- a SQLite file ----------------------------------------------------------------------------------------- */
@@ -43,6 +45,13 @@ bool import_is_sqlite_file(const char *path)
     if (fd >= 0)
         close(fd);
     return is_one;
+}
+
+bool import_is_empty_file(const char *path)
+{
+    struct stat st;
+
+    return stat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0;
 }
 
 static bool show_conversion(void *data, bool is_checking, uint64_t done, uint64_t total)
@@ -82,8 +91,8 @@ static void print_missing(void *data, const char *table, const char *message)
 
     (void)data;
     snprintf(text, sizeof text, "%.100s (%.100s)", table, message);
-    hf_tool_error("the table %s was not checked; only a program that uses the SQLite extension can write to it",
-                  make_printable(text));
+    hf_tool_error("the table %s was not checked; only a program that uses the SQLite extension can %s",
+                  make_printable(text), hf_dialect_is_missing(message) ? "write to it" : "change all of its rows");
 }
 
 static void print_unfinished(void *data, const char *table)
@@ -190,7 +199,7 @@ static void add_command(const struct transfer *t, const char *subcommand, uint32
     const char *database = t->im->tool->sql_database;
     size_t n = 5;
 
-    if (t->im->plan->existing == IMPORT_REPLACE)
+    if (t->im->plan->existing == IMPORT_REPLACE && !t->never_replaces)
         words[n++] = W("REPLACE");
     if (hf_tool_is_named_database(database)) {
         words[n++] = W("DATABASE");
@@ -207,7 +216,9 @@ static bool call(struct transfer *t, const char *subcommand, uint32_t number, st
 
     add_command(t, subcommand, number, bytes);
     reply = import_reply(t->im);
-    if (hf_tool_is_error(reply, "EXISTS") && hf_tool_is_named_database(database))
+    if (hf_tool_is_error(reply, "EXISTS") && t->never_replaces)
+        hf_tool_error("the database already has tables, and a file of zero bytes never replaces them");
+    else if (hf_tool_is_error(reply, "EXISTS") && hf_tool_is_named_database(database))
         hf_tool_error("the database %s already has tables; --existing replace replaces ALL of them%s", database,
                       advice);
     else if (hf_tool_is_error(reply, "EXISTS"))
@@ -333,7 +344,7 @@ static int create_and_run(struct transfer *t)
 
 int import_sqlite_file(struct import *im, const char *path, const char *name, const char *tmp)
 {
-    struct transfer t = {.im = im};
+    struct transfer t = {.im = im, .never_replaces = import_is_empty_file(name)};
     struct hf_dialect_members voters = {0};
     int code;
 

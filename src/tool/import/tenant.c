@@ -167,6 +167,8 @@ static int open_data(struct import *im, const struct hf_import_tenant *t, struct
     error = check_kind(t, r->kind);
     if (error)
         return hf_tool_fail(HF_TOOL_USAGE, "%s", error);
+    if (r->kind == SOURCE_SQLITE && t->exists && import_is_empty_file(r->operand.input.name))
+        return hf_tool_fail(HF_TOOL_FAILED, "the tenant exists, and a file of zero bytes never replaces its data");
     code = import_open_source(im, r, s);
     if (code != HF_TOOL_OK)
         return code;

@@ -22,6 +22,7 @@ bool hf_import_take_pattern(const struct hf_option *option, char *value);
 
 struct hf_import_tenant {
     const char *name;
+    bool exists;
     /* The source is from.archive, or else a moment of the cluster's archive, or else the current state of `other`. */
     struct hf_moment_options from;
     struct hf_replay_options replay;

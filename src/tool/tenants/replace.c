@@ -204,6 +204,7 @@ static int replace(struct replacement *r)
     int code = r->before.realm == 0 ? check_user(c) : HF_TOOL_OK;
 
     c->import.name = c->name;
+    c->import.exists = r->before.realm != 0;
     c->import.stage = stage;
     c->import.data = r;
     if (code == HF_TOOL_OK && r->before.realm == 0)
