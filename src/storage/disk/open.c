@@ -315,4 +315,6 @@ static void count_no_memory(void)
 void hf_store_setup(void)
 {
     count_no_memory();
+    /* A preloaded SQLite extension has made its VFS the default. That would follow links, and refuse some paths. */
+    (void)sqlite3_vfs_register(sqlite3_vfs_find("unix"), 1);
 }

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define VFS_NAME       "holdfast"
+#define VFS_NAME       "holdfast-state" /* "holdfast" is the SQLite extension, which may be preloaded */
 #define VFS_NAME_BYTES 128
 /* It locks other processes out of a database that is open for writing, and keeps the index of the WAL on the heap. A
  * -shm file would be mapped into memory unverified, and damage there makes SQLite read valid but outdated pages (R59).

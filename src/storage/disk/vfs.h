@@ -1,4 +1,4 @@
-/* vfs.h: Holdfast's SQLite VFS, "holdfast". It is layered over the system's VFS or a named one (the simulator's), and
+/* vfs.h: the SQLite VFS of a node's files. It is layered over the system's VFS or a named one (the simulator's), and
  * does not affect other connections of the process. It verifies pages (vfs_pages.c) and joins writes to the WAL
  * (gather.h). On real files it also syncs in steps (pace.h), reads ahead (warm.h) and waits for free descriptors.
  *

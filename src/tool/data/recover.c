@@ -363,7 +363,6 @@ int hf_tool_recover(struct hf_tool *tool, int argc, char **argv)
     if (!hf_fence_check_options(&r.options))
         return HF_TOOL_USAGE;
     hf_commands_init();
-    hf_store_setup();
     if (!hf_script_reserve())
         return hf_tool_fail(HF_TOOL_FAILED, "cannot reserve the addresses that scripts need; check ulimit -v");
     return recover(&r, topics_dir);

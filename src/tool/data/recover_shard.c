@@ -450,7 +450,6 @@ static int run(struct recovery *r)
     if (!ask_for_map(r) || !plan_node(r) || !check_members(r))
         return HF_TOOL_FAILED;
     hf_commands_init();
-    hf_store_setup();
     if (strcmp(r->plan.in.from.archive, "empty") != 0)
         return is_archive(r->plan.in.from.archive) ? from_archive(r) : from_backup(r);
     r->plan.in.from.archive = NULL;

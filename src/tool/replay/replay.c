@@ -424,7 +424,6 @@ int hf_replay(const struct hf_moment *moment, const struct hf_replay_options *op
     r->options = options;
     r->call.is_canceled = hf_tool_stop_flag();
     hf_commands_init();
-    hf_store_setup();
     rc = choose_base(r);
     if (rc == 0 && !hf_script_reserve()) {
         snprintf(r->why, sizeof r->why, "cannot reserve the addresses that scripts need; check ulimit -v");

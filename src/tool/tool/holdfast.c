@@ -1,4 +1,5 @@
 /* holdfast.c: the entry point of the command-line tool, which finds and calls the subcommand. See tools.h. */
+#include "store/store.h"
 #include "tool/exec.h"
 #include "tool/options.h"
 #include "tool/secure.h"
@@ -93,6 +94,7 @@ int main(int argc, char **argv)
     sighandler_t inherited = signal(SIGPIPE, SIG_IGN);
 
     open_standard_streams();
+    hf_store_setup();
     hf_tool_read_variables(&tool);
     for (; i < argc && !name; i++) {
         i = hf_options_read(&tool, NULL, argc, argv, i);
