@@ -206,6 +206,7 @@ PUBLIC = {
     "redis": "net session",
     "http": "admin",
 
+    "reach": "variables",
     "extension": "link wire",
     "config": "keep lines processes",
     "tool": "archive_status cli client info input local lost_triggers options secure shards sql_database stop tenants "

@@ -5,8 +5,14 @@
 #include "extension/report.h"
 #include "extension/router.h"
 #include "extension/uri.h"
+#include "reach/variables.h"
 
 #include <holdfast/sqlite.h>
+
+__attribute__((constructor)) static void on_load(void)
+{
+    hf_reach_keep_variables();
+}
 
 /* Returns the path of the main database if it is a local file, and otherwise NULL. */
 static const char *local_path(const struct host *host, sqlite3 *db)

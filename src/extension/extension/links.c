@@ -2,9 +2,11 @@
 #include "extension/links.h"
 
 #include "extension/bytes.h"
+#include "reach/variables.h"
 
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/auxv.h>
 #include <unistd.h>
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
@@ -108,7 +110,7 @@ static bool is_complete(void)
 
 static void read_setting(void)
 {
-    const char *list = secure_getenv(HF_LINKS_VARIABLE);
+    const char *list = getauxval(AT_SECURE) == 0 ? hf_reach_getenv(HF_LINKS_VARIABLE) : NULL; /* not if setuid */
     struct hf_slice element;
 
     if (list == NULL)

@@ -1,6 +1,8 @@
 /* report.c: the messages of failures. See report.h. */
 #include "extension/report.h"
 
+#include "reach/variables.h"
+
 #include <errno.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -26,7 +28,7 @@ static void print(const char *line, size_t len)
 
 int report(const struct host *host, int code, const char *format, ...)
 {
-    const char *quiet = getenv("HOLDFAST_QUIET");
+    const char *quiet = hf_reach_getenv("HOLDFAST_QUIET");
     char line[sizeof PREFIX + REPORT_BYTES] = PREFIX;
     size_t len = strlen(PREFIX);
     va_list arguments;

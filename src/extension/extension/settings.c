@@ -4,6 +4,7 @@
 
 #include "base/util.h"
 #include "reach/reach.h"
+#include "reach/variables.h"
 
 #include <stdlib.h>
 
@@ -88,7 +89,7 @@ static bool read_nodes(const struct source *from, enum node_choice *out)
 /* An empty name is an error, because it would select the root. The name appears in messages. */
 static bool read_name(const struct source *from, const char *name, const char *variable, const char **out)
 {
-    const char *text = look_up(from, name, getenv(variable));
+    const char *text = look_up(from, name, hf_reach_getenv(variable));
 
     *out = or_empty(text);
     if (text && !*text)
@@ -113,6 +114,17 @@ static bool read_tls(const struct hf_reach_variables *v, struct tls_settings *ou
            FAIL(f, HF_WIRE_MISCONFIGURED, "HOLDFAST_TLS must be yes or no");
 }
 
+/* A password or certificate that the program has set excludes the kept server and user. The root of a node at the
+ * default address may need no password, and would then receive the data. */
+static bool check_login(const struct hf_reach_variables *v, const struct settings *s, struct failure *f)
+{
+    return v->servers || *s->user || *s->tenant ||
+           !(hf_reach_kept_variable("HOLDFAST_USER") || hf_reach_kept_variable("HOLDFAST_SQLITE_TENANT")) ||
+           FAIL(f, HF_WIRE_MISCONFIGURED,
+                "the program has lost HOLDFAST_USER or HOLDFAST_SQLITE_TENANT, and has only a part of a login; set "
+                "HOLDFAST_SERVER and the whole login, or none of them");
+}
+
 bool settings_read(struct settings *s, hf_wire_parameter_fn *parameter, void *data, struct failure *f)
 {
     const struct hf_reach_variables v = hf_reach_read_variables();
@@ -121,8 +133,8 @@ bool settings_read(struct settings *s, hf_wire_parameter_fn *parameter, void *da
     *s = (struct settings){.servers = v.servers ? v.servers : HF_REACH_SERVER_DEFAULT,
                            .password = or_empty(look_up(&from, "password", v.password))};
     return read_tls(&v, &s->tls, f) && read_name(&from, "user", "HOLDFAST_USER", &s->user) &&
-           read_name(&from, "tenant", "HOLDFAST_SQLITE_TENANT", &s->tenant) && read_timeout(&from, &s->timeout_ms) &&
-           read_level(&from, &s->level) && read_nodes(&from, &s->nodes);
+           read_name(&from, "tenant", "HOLDFAST_SQLITE_TENANT", &s->tenant) && check_login(&v, s, f) &&
+           read_timeout(&from, &s->timeout_ms) && read_level(&from, &s->level) && read_nodes(&from, &s->nodes);
 }
 
 void *settings_keep(size_t size, const char **const texts[])

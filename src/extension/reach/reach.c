@@ -11,27 +11,6 @@
 #define PAUSE_FIRST_MS 50u
 #define PAUSE_MAX_MS   500u
 
-const char *hf_reach_variable(const char *name)
-{
-    const char *value = getenv(name);
-
-    return value && *value ? value : NULL;
-}
-
-struct hf_reach_variables hf_reach_read_variables(void)
-{
-    const char *password = getenv("HOLDFAST_PASSWORD");
-
-    return (struct hf_reach_variables){.servers = hf_reach_variable("HOLDFAST_SERVER"),
-                                       .user = hf_reach_variable("HOLDFAST_USER"),
-                                       .password = password ? password : getenv("REDISCLI_AUTH"),
-                                       .tls = hf_reach_variable("HOLDFAST_TLS"),
-                                       .ca_file = getenv("HOLDFAST_CACERT"),
-                                       .cert_file = getenv("HOLDFAST_CERT"),
-                                       .key_file = getenv("HOLDFAST_KEY"),
-                                       .sni = hf_reach_variable("HOLDFAST_SNI")};
-}
-
 bool hf_reach_is_yes(const char *value)
 {
     return value && (strcmp(value, "yes") == 0 || strcmp(value, "1") == 0);
