@@ -13,7 +13,7 @@ from pathlib import Path
 
 from extension import LIBRARY, PYTHON, Program, environment, link, python, sanitizers, servers, uri
 from harness import HOLDFAST, PATIENCE, SUITE, Cluster, Remote, free_ports, run_tests, server_contains
-from releases import old_server
+from releases import LAST_LEVEL, old_library, old_server, old_tool
 
 HERE = Path(__file__).resolve().parent
 PUSH = "INSERT INTO hf_commands VALUES (json_array('RPUSH', ?, ?))"
@@ -359,6 +359,136 @@ def test_a_name_that_misses_its_link_does_not_become_a_database():
     assert app.files() == ["app.db", "other"]
 
 
+def test_a_copy_of_a_link_is_refused():
+    """R881"""
+    app, query = App(), "SELECT n FROM t"
+    app.tool("database", "link", app.name, "shop.db")
+    os.symlink("shop.db", app.dir / "symbolic.db")
+    os.mkdir(app.dir / "release")
+    os.symlink("../shop.db", app.dir / "release/shop.db")
+    app.tool("database", "link", "default", "staging.db")
+    copies = "trial.db", "release/trial.db", "staging.db"
+    for copy in copies:
+        app.run("cp", "shop.db", copy)
+    os.symlink("trial.db", app.dir / "to-copy.db")
+    app.tool("database", "link", app.name, "shop.db")
+    app.tool("database", "link", app.name, "second.db")
+    for copy in *copies, "to-copy.db":
+        said = app.tool("exec", "--links", ".:release", "sqlite3", copy, "DELETE FROM t", status=1).stderr
+        assert "is a copy of a link" in said and f"export --sqlite FILE --sql-database {app.name}" in said, said
+    with app.program(HOLDFAST_LINKS=".:release") as p:
+        for path in "shop.db", "second.db", "symbolic.db", "release/shop.db", app.link:
+            assert read_or_error(p, path) == 7, path
+        assert read_or_error(p, link(app.dir, App().name, "unrelated.db")) == 7
+        os.remove(app.dir / "trial.db")
+        app.tool("export", "--sqlite", "trial.db", "--sql-database", app.name)
+        p.connect("trial.db").execute("UPDATE t SET n = 8")
+        app.tool("database", "link", app.name, "staging.db")
+        assert read_or_error(p, "staging.db") == 7
+    app.run("sqlite3", "shop.db", ".backup saved.db")
+    assert app.run("sqlite3", "saved.db", query, preload=False).stdout == "7\n"
+
+
+def test_links_are_shared_with_the_last_release():
+    app, query = App(), "SELECT n FROM t"
+    app.tool("database", "link", app.name, "before.db", program=old_tool(LAST_LEVEL))
+    app.run("cp", "before.db", "copied.db")
+    assert app.run("sqlite3", "copied.db", query).stdout == "7\n"
+    app.tool("database", "link", app.name, "new.db")
+    app.tool("database", "link", app.name, "after.db", program=old_tool(LAST_LEVEL))
+    for library in LIBRARY, old_library(LAST_LEVEL):
+        for path in "before.db", "copied.db", "new.db", "after.db":
+            assert app.run("sqlite3", path, query, LD_PRELOAD=":".join([*sanitizers(), library])).stdout == "7\n"
+
+
+def test_a_writable_link_is_not_replaced_by_its_application():
+    """R733"""
+    app = App()
+    path = app.dir / "shop.db"
+    app.run("sh", "-c", 'umask 077; exec "$@"', "sh", HOLDFAST, "database", "link", app.name, path, preload=False)
+    assert [p.stat().st_mode & 0o777 for p in (path, app.dir / ".shop.db.holdfast")] == [0o644] * 2
+    app.run("sqlite3", path, "PRAGMA journal_mode=WAL", preload=False, status=26)
+    app.run("sqlite3", path, ".backup local.db", "SELECT n FROM t")
+    for content in (app.dir / "local.db").read_bytes(), b"":
+        path.write_bytes(content)
+        assert "overwritten" in app.tool("exec", "sqlite3", path, "CREATE TABLE u(n)", status=1).stderr
+        assert path.read_bytes() == content
+    owner = (65534, 65534) if os.getuid() == 0 else (os.getuid(), os.getgid())
+    os.chown(path, *owner)
+    for before, after in (0o444, 0o644), (0o664, 0o664):
+        path.chmod(before)
+        app.tool("database", "link", app.name, path)
+        assert (path.stat().st_uid, path.stat().st_gid, path.stat().st_mode & 0o777) == (*owner, after)
+    assert app.run("sqlite3", path, "SELECT n FROM t").stdout == "7\n"
+
+
+# ---- the environment -----------------------------------------------------------------------------------------
+
+# As a worker of PHP-FPM starts: its title overwrites the original variables, and it gets only those of its pool.
+BECOME_WORKER = """
+    import ctypes
+    libc = ctypes.CDLL(None)
+    libc.getenv.restype = ctypes.c_void_p
+    originals = [(libc.getenv(name), len(value)) for name, value in os.environb.items()]
+    os.environ.clear()
+    for address, size in originals:
+        ctypes.memset(address, ord("x"), size)
+    os.environ.update(pool)
+"""
+
+
+@functools.cache
+def tenant_login():
+    """The table `t` has 1 in the tenant's default database, and 0 in the root's."""
+    call("HF.TENANT", "CREATE", "pool", "a-long-password")
+    login = {"HOLDFAST_USER": "pool", "HOLDFAST_PASSWORD": "a-long-password"}
+    for n, variables in enumerate(({}, login)):
+        python(cluster(), f"sqlite3.connect('{uri()}', uri=True).execute('CREATE TABLE t AS SELECT {n} AS n')",
+               **variables)
+    return login
+
+
+def test_a_cleared_environment_keeps_its_server_and_login():
+    """R880"""
+    app, login, server = App(), tenant_login(), servers(cluster())
+    link(app.dir, "default", "own.db")
+    for pool in {}, {"HOLDFAST_SQLITE_TIMEOUT": "9000", "HOLDFAST_LINKS": "."}, {"HOLDFAST_SERVER": server}, login:
+        with app.program(**login) as p:
+            p.run(BECOME_WORKER, pool=pool)
+            assert [read_or_error(p, path) for path in (uri(), "own.db")] == [1, 1], pool
+    with app.program(preload=False, HOLDFAST_SQLITE_TENANT="pool") as p:
+        p.run("c = sqlite3.connect(':memory:'); c.enable_load_extension(True); c.load_extension(path)", path=LIBRARY)
+        p.run(BECOME_WORKER, pool={})
+        assert read_or_error(p, "own.db") == 1
+
+
+def test_a_cleared_environment_keeps_the_other_settings():
+    app = App()
+    for name, wrong, right in (("TLS", "perhaps", "no"), ("SQLITE_TIMEOUT", "0", "9000"),
+                               ("SQLITE_BEGIN", "soon", "deferred")):
+        with app.program(HOLDFAST_QUIET=1, **{f"HOLDFAST_{name}": wrong}) as p:
+            p.run(BECOME_WORKER, pool={})
+            assert read_or_error(p, "app.db") == "SQLITE_CANTOPEN" and not p.stderr(), name
+            p.run("os.environ['HOLDFAST_QUIET'] = '0'")
+            assert read_or_error(p, "app.db") == "SQLITE_CANTOPEN" and f"HOLDFAST_{name}" in p.stderr()
+            p.run("os.environ[name] = value", name=f"HOLDFAST_{name}", value=right)
+            assert read_or_error(p, "app.db") == 7
+
+
+def test_a_server_and_a_login_come_from_one_environment():
+    """R880"""
+    app, login = App(), tenant_login()
+    with app.program(**login) as p:
+        p.run("del os.environ['HOLDFAST_USER'], os.environ['HOLDFAST_PASSWORD']")
+        assert read_or_error(p, uri()) == 0
+    with app.program(HOLDFAST_SERVER=servers(Remote(free_ports(1))), **login) as p:
+        p.run(BECOME_WORKER, pool={"HOLDFAST_SERVER": servers(cluster())})
+        assert read_or_error(p, uri()) == 0 and read_or_error(p, "app.db") == "SQLITE_NOTADB"
+    with app.program(**login) as p:
+        p.run(BECOME_WORKER, pool={"HOLDFAST_PASSWORD": "another"})
+        assert read_or_error(p, uri()) == "SQLITE_CANTOPEN" and "only a part of a login" in p.stderr()
+
+
 # ---- hf_commands ---------------------------------------------------------------------------------------------
 
 
@@ -469,12 +599,29 @@ def test_commands_with_attached_databases():
 # ---- the tool ------------------------------------------------------------------------------------------------
 
 
+def test_the_server_and_the_tool_work_under_the_library():
+    for library in LIBRARY, old_library(LAST_LEVEL):
+        app, preload = App(), ":".join([*sanitizers(), library])
+        tool = functools.partial(app.tool, LD_PRELOAD=preload, HOLDFAST_LINKS=app.dir)
+        tool("backup", "--out", "all.backup")
+        tool("backup", "verify", "all.backup")
+        assert tool("sql", "all.backup", "--sql-database", app.name, "--list", "SELECT n FROM t").stdout == "7\n"
+        app.write(".was-a-link.db.holdfast", "")
+        tool("export", "--sqlite", "was-a-link.db", "--sql-database", app.name)
+        tool("import", "was-a-link.db", "--sql-database", app.name, "--existing", "replace")
+        tool("restore", "all.backup", "--dir", "restored")
+        try:
+            tool("dev", "up", "1", "--free-ports", "--dir", "dev")
+        finally:
+            tool("dev", "wipe", "--dir", "dev")
+
+
 def test_link_overwrites_no_data():
     app = App()
     for path in "new.db", app.write("empty.db", ""), link(app.dir, "another"):
         app.tool("database", "link", app.name, path)
         assert (app.dir / path).read_text() == Path(app.link).read_text()
-        assert (app.dir / path).stat().st_mode & 0o777 == 0o444
+        assert (app.dir / path).stat().st_mode & 0o777 == 0o644
     app.run("sqlite3", "local.db", "CREATE TABLE t AS SELECT 1")
     os.symlink("local.db", app.dir / "symbolic.db")
     app.write("moved.db-wal", "x")

@@ -68,8 +68,8 @@ defect("session-level-on-new-socket", "R719", "a read at the level `session` tru
 defect("link-search-opens-databases", "R731", "the search for a link opens and closes a local database",
        (LIBRARY + "link.c", "        st.st_size > HF_LINK_BYTES_MAX)\n",
         "        (st.st_size > HF_LINK_BYTES_MAX && !$link-search-opens-databases))\n"),
-       (LIBRARY + "link.c", "    if (is_link || !is_locked_by_process(fd))\n",
-        "    if (is_link || $link-search-closes-lock-file ||\n"
+       (LIBRARY + "link.c", "    if (has_name || !is_locked_by_process(fd))\n",
+        "    if (has_name || $link-search-closes-lock-file ||\n"
         "        ($link-search-opens-databases && st.st_size > HF_LINK_BYTES_MAX) || !is_locked_by_process(fd))\n"),
        case=GUEST + "test_local_files_keep_their_locks")
 

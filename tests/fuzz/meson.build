@@ -36,7 +36,7 @@ fuzz_targets = {
   'journal': {'deps': [journal_dep, sim_world_dep]},
   'kafka': {'deps': [kafka_dep]},
   'peer': {'deps': [peer_dep, sim_world_dep]},
-  'link': {'deps': [], 'objects': extension_lib.extract_objects('link.c', 'uri.c')},
+  'link': {'deps': [], 'objects': extension_lib.extract_objects('bytes.c', 'link.c', 'uri.c')},
   'listing': {'deps': [object_dep]},
   'patch': {'deps': [engine_dep]},
   'pattern': {'deps': [group_dep]},

@@ -11,8 +11,10 @@
 
 #define HF_LINKS_VARIABLE "HOLDFAST_LINKS" /* the directories in which links are valid, with colons */
 
-/* R733: the marker of the link DIR/NAME is the empty file DIR/.NAME.holdfast. It outlasts the link. */
+/* The marker of the link DIR/NAME is the file DIR/.NAME.holdfast. It outlasts the link (R733). `holdfast database link`
+ * writes the prefix and the database's name into it, by which copies are recognized (R881). Other markers are empty. */
 #define HF_LINK_MARKER_SUFFIX ".holdfast"
+#define HF_LINK_MARKER_PREFIX "marks a link to "
 
 /* Reports whether a database can have this name. */
 bool hf_link_is_name(struct hf_slice name);
@@ -20,9 +22,14 @@ bool hf_link_is_name(struct hf_slice name);
 bool hf_link_parse(struct hf_slice text, char name[HF_LINK_NAME_SIZE]);
 bool hf_link_read(const char *path, char name[HF_LINK_NAME_SIZE]);
 
-/* Creates the marker if that is possible. */
+/* Creates an empty marker if there is none, and if that is possible. */
 void hf_link_add_marker(const char *path);
+/* Creates or replaces the marker, with the name of the database. Returns false and sets errno on failure. */
+bool hf_link_name_in_marker(const char *path, const char *name);
 bool hf_link_has_marker(const char *path);
+/* Reports whether the link to `name` at `path` is a copy: its marker names another database, or it has none while
+ * another marker in its directory names this one. `path` is absolute and has no symbolic links. */
+bool hf_link_is_copy(const char *path, const char *name);
 
 struct hf_link {
     const char *path;
@@ -30,7 +37,7 @@ struct hf_link {
     const char *name;
 };
 
-/* Visits the links that are directly in a directory. */
+/* Visits the links that are directly in a directory, except copies. */
 void hf_link_visit(const char *directory, void (*visit)(void *data, const struct hf_link *link), void *data);
 
 #endif

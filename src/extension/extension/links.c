@@ -183,6 +183,8 @@ enum link_state links_find(const char *path, char name[HF_LINK_NAME_SIZE])
     bool is_link = hf_link_read(path, name);
     enum link_state state;
 
+    if (is_link && hf_link_is_copy(path, name))
+        return LINK_COPY;
     lock();
     read_setting();
     if (is_link)

@@ -87,6 +87,16 @@ static int refuse_lost_link(const struct host *host, const char *path)
         path, basename(path));
 }
 
+static int refuse_copy(const struct host *host, const char *path, const char *name)
+{
+    return report(
+        host, SQLITE_CANTOPEN,
+        "%s is a copy of a link, so it has no data and would open the live database %s. Delete it, and copy "
+        "the data with `holdfast export --sqlite FILE --sql-database %s`. To use it as a link, create it with "
+        "`holdfast database link`",
+        path, name, name);
+}
+
 /* R733: the program has changed its directory, or its driver does not accept URIs. */
 static int refuse_missed_link(const struct host *host, const char *path)
 {
@@ -117,6 +127,8 @@ static int on_full_pathname(sqlite3_vfs *vfs, const char *path, int size, char *
                "the link %s is ignored, because its directory is not in " HF_LINKS_VARIABLE " (holdfast exec --links)",
                out);
         break;
+    case LINK_COPY:
+        return refuse_copy(host, out, name);
     case LINK_LOST:
         return refuse_lost_link(host, out);
     case LINK_NO_MEMORY:
