@@ -465,7 +465,7 @@ def test_a_cleared_environment_keeps_its_server_and_login():
 def test_a_cleared_environment_keeps_the_other_settings():
     app = App()
     for name, wrong, right in (("TLS", "perhaps", "no"), ("SQLITE_TIMEOUT", "0", "9000"),
-                               ("SQLITE_BEGIN", "soon", "deferred")):
+                               ("SQLITE_BEGIN", "soon", "deferred"), ("CACHE_MB", "1", "8")):
         with app.program(HOLDFAST_QUIET=1, **{f"HOLDFAST_{name}": wrong}) as p:
             p.run(BECOME_WORKER, pool={})
             assert read_or_error(p, "app.db") == "SQLITE_CANTOPEN" and not p.stderr(), name

@@ -3,6 +3,7 @@
 
 #include "base/util.h"
 #include "reach/reach.h"
+#include "reach/variables.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -295,7 +296,7 @@ static const char *parameter_of(void *data, const char *key)
 /* Returns 0 if the variable is invalid. */
 static size_t cache_pages_max(void)
 {
-    const char *text = getenv("HOLDFAST_CACHE_MB");
+    const char *text = hf_reach_getenv("HOLDFAST_CACHE_MB");
     unsigned long mb = CACHE_MB_DEFAULT;
 
     if (text != NULL && *text != '\0')
