@@ -391,10 +391,9 @@ def rails_reset_and_test_commands(app):
 
 def laravel_reset_commands(app):
     link, as_a_user = "database/shop.db", "setpriv --bounding-set=-dac_override " * (os.geteuid() == 0)
-    assert "Permission denied" in app.run(f"{as_a_user}{ARTISAN} migrate:fresh", fails=True)
     check_resets(app, f"{ARTISAN} migrate:refresh", f"{ARTISAN} migrate:reset; {ARTISAN} migrate")
-    check_lost_link(app, link, f"chmod u+w {link}; {ARTISAN} migrate:fresh", fails=True)
-    check_lost_link(app, link, f"chmod u+w {link}; {ARTISAN} db:wipe", fails=False)
+    check_lost_link(app, link, f"{as_a_user}{ARTISAN} migrate:fresh", fails=True)
+    check_lost_link(app, link, f"{as_a_user}{ARTISAN} db:wipe", fails=False)
 
 
 def check_throwing_function(app, command, name, source):

@@ -89,12 +89,11 @@ static int refuse_lost_link(const struct host *host, const char *path)
 
 static int refuse_copy(const struct host *host, const char *path, const char *name)
 {
-    return report(
-        host, SQLITE_CANTOPEN,
-        "%s is a copy of a link, so it has no data and would open the live database %s. Delete it, and copy "
-        "the data with `holdfast export --sqlite FILE --sql-database %s`. To use it as a link, create it with "
-        "`holdfast database link`",
-        path, name, name);
+    return report(host, SQLITE_CANTOPEN,
+                  "%s is a copy of a link, so it has no data and would open the live database %s. Delete it, and copy "
+                  "the data with VACUUM INTO or `holdfast export --sqlite FILE --sql-database %s`. To use it as a "
+                  "link, create it with `holdfast database link`",
+                  path, name, name);
 }
 
 /* R733: the program has changed its directory, or its driver does not accept URIs. */

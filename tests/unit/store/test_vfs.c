@@ -733,7 +733,7 @@ START_TEST(test_the_default_vfs_is_untouched)
 
     hf_store_setup();
     hf_store_close(open_store());
-    ck_assert_ptr_nonnull(sqlite3_vfs_find("holdfast"));
+    ck_assert_ptr_nonnull(sqlite3_vfs_find("holdfast-state"));
     ck_assert_str_eq(sqlite3_vfs_find(NULL)->zName, "unix");
     for (const char *name = system->xNextSystemCall(system, NULL); name; name = system->xNextSystemCall(system, name)) {
         sqlite3_syscall_ptr before = system->xGetSystemCall(system, name);
