@@ -3,11 +3,16 @@
 
 #include "base/util.h"
 
+#include <errno.h>
 #include <holdfast/errors.h>
+#include <limits.h>
+#include <stdio.h>
+#include <unistd.h>
 
 /* For a member's address that may not be reachable from here at all. */
 #define UNTRUSTED_MS 250u
 #define LIMIT_MIN_MS 100u
+#define PROGRAM_MAX  64 /* bytes of its name */
 
 /* ---- logging in ---------------------------------------------------------------------------------------- */
 
@@ -52,6 +57,19 @@ static bool await_step(struct pooled *p, enum step step, struct received *reply,
            explain(p->login, step, error, f);
 }
 
+/* For CLIENT LIST, which allows only visible ASCII. Unlike CLIENT SETNAME, HELLO needs no permission. */
+static void queue_name(struct channel *c)
+{
+    char host[HOST_NAME_MAX + 1] = "", name[PROGRAM_MAX + sizeof "[-2147483648]@" + HOST_NAME_MAX];
+
+    (void)gethostname(host, HOST_NAME_MAX);
+    snprintf(name, sizeof name, "%.*s[%d]@%s", PROGRAM_MAX, program_invocation_short_name, (int)getpid(), host);
+    for (char *p = name; *p; p++)
+        if (*p < '!' || *p > '~')
+            *p = '?';
+    channel_queue(c, WORDS(W("HELLO"), W("2"), W("SETNAME"), W(name)));
+}
+
 /* No request is pipelined with these: after a failed login, it would run as the default user (R716). */
 static bool greet(const struct dial *d, struct pooled *p, uint64_t limit_ms, struct failure *f)
 {
@@ -66,12 +84,14 @@ static bool greet(const struct dial *d, struct pooled *p, uint64_t limit_ms, str
     if (*l->tenant)
         channel_queue(&p->channel, WORDS(W("HF.TENANT"), W("USE"), W(l->tenant)));
     channel_queue(&p->channel, WORDS(W("SQL.PAGES"), W("NODES"), W(d->database)));
+    queue_name(&p->channel);
     ok = (!(*l->user || *l->password) || await_step(p, STEP_AUTH, &reply, limit_ms, f)) &&
          (!*l->tenant || await_step(p, STEP_TENANT, &reply, limit_ms, f)) &&
          await_step(p, STEP_NODES, &reply, limit_ms, f);
     client_lock();
     ok = ok && cluster_learn(l->cluster, p->node, d->key, reply.answer, f);
     client_unlock();
+    ok = ok && channel_await(&p->channel, &reply, limit_ms, f); /* the name is optional */
     received_free(&reply);
     return ok;
 }

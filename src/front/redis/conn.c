@@ -305,6 +305,7 @@ struct hf_route *hf_net_conn_route(struct hf_net_conn *c)
     if (c->route == NULL) {
         c->route = hf_route_open(c->net->router);
         hf_route_set_ready_cb(c->route, on_route_ready, c);
+        hf_route_set_client(c->route, &c->client);
     }
     return c->route;
 }

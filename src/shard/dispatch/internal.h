@@ -82,7 +82,8 @@ struct hf_lane {
     struct hf_list_node in_list, in_lanes;
     struct lane_list *list; /* `ready` or one of the waiting lists; NULL = none */
     uint64_t id, seq;
-    uint64_t realm; /* realm.h */
+    uint64_t realm;                 /* realm.h */
+    const struct hf_client *client; /* describe.h; may be NULL */
     struct req_list waiting;
     struct req_list delayed;          /* applied writes from the first one with REQ_DELAYED on (delay.h) */
     struct hf_dispatch_req *returned; /* the last command that returned to `waiting`; a hint for the next */

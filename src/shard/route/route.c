@@ -13,6 +13,7 @@
 #include "command/realm.h"
 #include "command/slot.h"
 #include "command/stored_map.h"
+#include "dispatch/describe.h"
 #include "dispatch/node.h"
 #include "dispatch/realm.h"
 #include "route/internal.h"
@@ -640,6 +641,11 @@ void hf_route_set_guard(struct hf_route *route, enum hf_clearance (*guard)(struc
 {
     route->guard = guard;
     hf_lane_set_guard(route->own, guard);
+}
+
+void hf_route_set_client(struct hf_route *route, const struct hf_client *client)
+{
+    hf_lane_set_client(route->own, client);
 }
 
 uint32_t hf_route_shard_of(const struct hf_route *route, const struct hf_dispatch_req *req)

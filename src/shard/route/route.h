@@ -41,6 +41,9 @@ void hf_route_submit(struct hf_route *route, struct hf_dispatch_req *req);
 void hf_route_submit_to(struct hf_route *route, uint32_t shard, struct hf_dispatch_req *req);
 /* Sets the guard of all lanes. Call it before the first command. */
 void hf_route_set_guard(struct hf_route *route, enum hf_clearance (*guard)(struct hf_dispatch_req *req));
+/* See hf_lane_set_client. */
+struct hf_client;
+void hf_route_set_client(struct hf_route *route, const struct hf_client *client);
 /* For the guard: returns the shard whose lane has the command. */
 uint32_t hf_route_shard_of(const struct hf_route *route, const struct hf_dispatch_req *req);
 bool hf_route_unblock(struct hf_route *route, enum hf_unblock how);

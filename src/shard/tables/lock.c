@@ -78,6 +78,7 @@ static void grant(struct hf_sql_writer *s, struct hf_write *w, struct hf_pages_s
 
     if (!is_stale || args->keep_ms != 0)
         hf_open_set(s, (struct hf_open_transaction){.lane = w->req->lane,
+                                                    .owner = w->req->user,
                                                     .id = id_of(w, snapshot->state.sum),
                                                     .user = w->request.user,
                                                     .began_ms = now_ms,
@@ -213,12 +214,16 @@ static bool has_waited_enough(const struct hf_sql_writer *s, const struct hf_wri
 
 static void give_up(struct hf_sql_writer *s, struct hf_write *w)
 {
+    struct hf_buf holder = {0};
+
     if (w->request.pages->args.kind != HF_SQL_PAGES_LOCK) {
         report_loss(s, w);
         return;
     }
     hf_counter_add(s->all->locks.busy_total, 1);
-    hf_reply_error(&w->req->reply, ERR_BUSY);
+    hf_open_describe(s, w, &holder);
+    hf_reply_errorf(&w->req->reply, ERR_BUSY "%.*s", (int)holder.len, (const char *)holder.data);
+    hf_buf_free(&holder);
     hf_sql_writer_reject(s, w);
 }
 

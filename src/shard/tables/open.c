@@ -5,6 +5,7 @@
  * One that has only read is not rolled back at a time limit, but moves to the readers. With sql-begin deferred it moves
  * after each request, so it is here only if a request has run on the writer for another reason. */
 #include "base/log.h"
+#include "dispatch/describe.h"
 #include "tables/writer.h"
 
 #include <inttypes.h>
@@ -14,6 +15,10 @@ void hf_open_set(struct hf_sql_writer *s, struct hf_open_transaction open)
     hf_tally_add(&s->all->open, open.user, open.lane != NULL);
     hf_tally_add(&s->all->open, s->open.user, -(s->open.lane != NULL));
     hf_pages_release(s->open.snapshot);
+    if (open.owner != NULL)
+        hf_rights_hold(open.owner);
+    if (s->open.owner != NULL)
+        hf_rights_release(s->open.owner);
     s->open = open;
     hf_gauge_set(s->all->open_gauge, (int64_t)s->all->open.total);
 }
@@ -27,6 +32,19 @@ void hf_open_end(struct hf_sql_writer *s)
     if (s->waiting != NULL) /* another user may overtake it, and open the next transaction */
         s->waiting->request.continues = false;
     hf_sql_writer_wake(s);
+}
+
+void hf_open_describe(const struct hf_sql_writer *s, const struct hf_write *w, struct hf_buf *out)
+{
+    const struct hf_write *first = HF_LIST_FIRST(struct hf_write, &s->writes, in_writes);
+    struct hf_open_transaction holder = s->open;
+    size_t start = out->len;
+
+    if (holder.lane == NULL && first->req != NULL)
+        holder = (struct hf_open_transaction){first->req->lane, first->req->user, .began_ms = first->queued_ms};
+    hf_buf_printf(out, ", which began %" PRIu64 " ms ago: ", hf_sql_writer_now_ms(s) - holder.began_ms);
+    if (!hf_lane_describe(holder.has_left ? NULL : holder.lane, holder.owner, w->req, out))
+        out->len = start;
 }
 
 /* All earlier writes are applied, so the current pages are those that it has read, unless they were replaced. It keeps
@@ -131,6 +149,7 @@ void hf_open_on_ran(struct hf_sql_writer *s, const struct hf_write *w)
         s->needs_tidying = true;
     else if (result->stays_open)
         hf_open_set(s, (struct hf_open_transaction){.lane = w->req->lane,
+                                                    .owner = w->req->user,
                                                     .user = w->request.user,
                                                     .id = w->request.id,
                                                     .turn = w->request.turn,

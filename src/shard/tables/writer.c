@@ -952,6 +952,7 @@ void hf_sql_writer_leave(struct hf_sql_writer *s, const struct hf_lane *lane)
 {
     HF_LIST_EACH (struct hf_write, w, &s->writes, in_writes)
         w->is_abandoned |= w->req != NULL && w->req->lane == lane;
+    s->open.has_left |= s->open.lane == lane;
     /* A request that has arrived still runs, and it may be the COMMIT. */
     if (s->open.lane == lane && !(s->waiting && s->waiting->request.continues))
         hf_open_end(s);

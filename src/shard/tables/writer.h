@@ -47,7 +47,8 @@ struct hf_write {
 
 /* The transaction that holds the writer between the requests of its client. */
 struct hf_open_transaction {
-    const struct hf_lane *lane; /* NULL: there is none */
+    const struct hf_lane *lane;   /* NULL: there is none */
+    struct hf_rights_user *owner; /* held; may be NULL */
     uint64_t id, turn, user, user_era;
     uint64_t began_ms, idle_since_ms;
     struct hf_pages_sum sum;            /* of the pages on which it runs */
@@ -56,6 +57,7 @@ struct hf_open_transaction {
     bool is_read_only;                  /* it does so at once */
     bool is_idle;                       /* none of its requests is unanswered */
     bool is_lock;                       /* of SQL.PAGES */
+    bool has_left;                      /* the lane may have been freed */
     bool has_parts;                     /* the engine has pages of that lock */
     struct hf_page_room room;           /* when that lock was granted */
     uint64_t keep_ms; /* not 0: the lock was stale, and others wait only this long for its next request */
@@ -307,6 +309,8 @@ void hf_open_on_ran(struct hf_sql_writer *s, const struct hf_write *w);
 void hf_open_on_answered(struct hf_sql_writer *s, const struct hf_write *w);
 /* Rolls the transaction back, if there is one. */
 void hf_open_end(struct hf_sql_writer *s);
+/* Appends who keeps `w` waiting, if its user may know that. */
+void hf_open_describe(const struct hf_sql_writer *s, const struct hf_write *w, struct hf_buf *out);
 /* Returns the message for a transaction that a time limit has ended recently, or NULL. */
 const char *hf_open_timeout(const struct hf_sql_writer *s, const struct hf_sql_stream *stream);
 void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms);
