@@ -389,6 +389,24 @@ def rails_reset_and_test_commands(app):
     check_lost_link(app, "db/shop.db", f"{linked_tests} {RAKE} db:test:prepare", fails=True)
 
 
+def rails_threads_take_turns_and_survive_a_timeout(app):
+    """The holder's transaction stays open until the other thread has waited, or has failed."""
+    app.run("holdfast exec --links db -- ruby threads.rb")
+    assert sold() == ["first", "waited", "second", "after"]
+    bare = edited(app, lambda block: "" if block.startswith("# config/init") else block.replace("30000", "3600000"))
+    assert "use a busy_handler" in bare.run("holdfast exec --links db -- ruby threads.rb", fails=True)
+
+
+def go_context_ends_a_wait_in_an_outage(app):
+    app.run(app.framework.build.replace("main.go", "-o canceled main.go cancel.go"))
+    for word, line, n_rows in ("LOCK", "false context canceled", 0), ("COMMIT", "true disk I/O error", 1):
+        with Tripwire() as relay:
+            relay.arm(word, instead_of_reply=lambda: (relay.disconnect(), (app.dir / "cancel").touch()))
+            output = subprocess.check_output("./canceled", timeout=PATIENCE, **app.options(
+                relay, HOLDFAST_SQLITE_NODES="given", HOLDFAST_SQLITE_TIMEOUT=3600000))
+        assert output.strip() == line and query("SELECT count(*) FROM orders") == [[n_rows]], output
+
+
 def laravel_reset_commands(app):
     link, as_a_user = "database/shop.db", "setpriv --bounding-set=-dac_override " * (os.geteuid() == 0)
     check_resets(app, f"{ARTISAN} migrate:refresh", f"{ARTISAN} migrate:reset; {ARTISAN} migrate")

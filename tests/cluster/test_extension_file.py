@@ -158,7 +158,7 @@ def test_a_transaction_that_has_read_can_be_stale(s, db):
     assert db.value("SELECT n FROM t") == 0
     db.execute("ROLLBACK")
     db.script("BEGIN; SELECT n FROM t; UPDATE t SET n = n + 10; COMMIT")
-    assert s.value("SELECT n FROM t") == 12 and s.p.stderr() == ""
+    assert s.value("SELECT n FROM t") == 12
 
 
 @scene

@@ -25,17 +25,9 @@ static bool fail_system(struct failure *f, int error)
     return false;
 }
 
-/* Returns false if the time has passed. */
 static bool wait_for(const struct channel *c, int events, uint64_t until_us)
 {
-    for (;;) {
-        uint64_t now_us = client_now_us(), left_us = until_us > now_us ? until_us - now_us : 0;
-        const struct timespec left = {(time_t)(left_us / 1000000), (long)(left_us % 1000000 * 1000)};
-        int n = ppoll(&(struct pollfd){.fd = c->fd, .events = (short)events}, 1, &left, NULL);
-
-        if (n >= 0 || errno != EINTR)
-            return n > 0;
-    }
+    return client_wait(c->fd, events, until_us, c->interrupt);
 }
 
 /* ---- the socket ---------------------------------------------------------------------------------------- */
@@ -122,7 +114,7 @@ static bool connect_to_host(struct channel *c, const char *host, int port, struc
                             struct failure *f)
 {
     struct addrinfo *found = NULL;
-    int rc = hf_reach_look_up(host, limits.name_ms, &found);
+    int rc = hf_reach_look_up(host, limits.name_ms, c->interrupt, &found);
     bool is_connected = false;
 
     if (rc != 0)

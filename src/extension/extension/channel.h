@@ -42,10 +42,11 @@ struct channel {
     struct bytes in, out;
     size_t n_sent;
     struct hf_answer_scan scan;
-    uint32_t n_posted;  /* replies that will be discarded */
-    bool was_refused;   /* one of them was an error */
-    bool has_lost_lock; /* one of them said that another connection has had the writer */
-    uint64_t active_ms; /* when bytes were last transferred */
+    uint32_t n_posted;                          /* replies that will be discarded */
+    bool was_refused;                           /* one of them was an error */
+    bool has_lost_lock;                         /* one of them said that another connection has had the writer */
+    uint64_t active_ms;                         /* when bytes were last transferred */
+    const struct hf_reach_interrupt *interrupt; /* ends a wait like its time limit; may be NULL */
 };
 
 struct channel_limits {

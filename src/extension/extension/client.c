@@ -1,9 +1,11 @@
 /* client.c: see client.h. */
 #include "extension/client.h"
 
-#include "reach/reach.h"
+#include "base/util.h"
 
+#include <errno.h>
 #include <holdfast/errors.h>
+#include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <time.h>
@@ -58,6 +60,19 @@ uint64_t client_now_us(void)
 
     clock_gettime(CLOCK_MONOTONIC, &now);
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+bool client_wait(int fd, int events, uint64_t until_us, const struct hf_reach_interrupt *interrupt)
+{
+    for (;;) {
+        uint64_t now_us = client_now_us(), left_us = until_us > now_us ? until_us - now_us : 0;
+        uint64_t step_us = hf_min_u64(left_us, HF_REACH_INTERRUPT_MS * UINT64_C(1000));
+        int n = ppoll(&(struct pollfd){.fd = fd, .events = (short)events}, 1,
+                      &(struct timespec){.tv_nsec = (long)step_us * 1000}, NULL);
+
+        if (n > 0 || (n == 0 ? step_us == left_us : errno != EINTR) || hf_reach_is_interrupted(interrupt))
+            return n > 0;
+    }
 }
 
 void client_lock(void)

@@ -4,6 +4,7 @@
 #define HF_EXTENSION_CLIENT_H
 
 #include "extension/wire.h"
+#include "reach/reach.h"
 
 #include <pthread.h>
 
@@ -27,6 +28,9 @@ static inline uint64_t client_now_ms(void)
 {
     return client_now_us() / 1000;
 }
+
+/* Waits for the events of a descriptor, which may be -1. Returns false at this time, or after an interrupt. */
+bool client_wait(int fd, int events, uint64_t until_us, const struct hf_reach_interrupt *interrupt);
 
 /* Protects the clusters, logins, sessions and channels of the process. Nothing waits for the network under it, except
  * at exit. */

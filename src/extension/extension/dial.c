@@ -107,6 +107,7 @@ struct search {
     struct failure *failure; /* the most informative one */
     enum rank rank;          /* of that */
     bool is_refused;         /* all nodes would give the same answer */
+    bool is_interrupted;
     bool has_outage, has_timeout, has_starting_node;
 };
 
@@ -151,7 +152,7 @@ static struct channel_limits limits_of(const struct dial *d, uint32_t node)
 static struct pooled *connect_to(struct search *s, uint32_t node)
 {
     struct channel_limits limits = limits_of(s->d, node);
-    struct pooled *p = pool_add(s->d->login, node);
+    struct pooled *p = pool_add(s->d->login, node, s->d->interrupt);
     char address[HF_REACH_SERVER_SIZE];
     struct failure f;
     bool ok = p || FAIL_MEMORY(&f);
@@ -161,6 +162,8 @@ static struct pooled *connect_to(struct search *s, uint32_t node)
     client_unlock();
     ok = ok && channel_connect(&p->channel, address, &s->cluster->tls, limits, &f) &&
          greet(s->d, p, limits.reply_ms, &f);
+    /* The node is still avoided: a program with short deadlines would otherwise never leave a frozen one. */
+    s->is_interrupted = !ok && hf_reach_is_interrupted(s->d->interrupt);
     client_lock();
     if (ok)
         return p;
@@ -191,7 +194,8 @@ static struct pooled *try_others(struct search *s)
     while (!p) {
         uint32_t node = cluster_choose(s->cluster, s->tried, s->d->left);
 
-        if (node == NODE_NONE || s->is_refused || (s->rank > RANK_UNTRUSTED && client_now_ms() >= s->d->deadline_ms))
+        if (node == NODE_NONE || s->is_refused || s->is_interrupted ||
+            (s->rank > RANK_UNTRUSTED && client_now_ms() >= s->d->deadline_ms))
             return NULL;
         p = connect_to(s, node);
     }
@@ -221,7 +225,7 @@ struct pooled *dial_any(struct dial *d, struct failure *f)
         p = pool_borrow(d->login, NODE_NONE, d->last_socket);
     if (!p)
         p = try_others(&s);
-    d->is_hopeless = !p && is_hopeless(&s);
+    d->is_hopeless = !p && !s.is_interrupted && is_hopeless(&s);
     d->n_slow += s.has_timeout || client_now_ms() >= start_ms + UNTRUSTED_MS;
     client_unlock();
     return p;
@@ -229,8 +233,9 @@ struct pooled *dial_any(struct dial *d, struct failure *f)
 
 /* ---- probing ------------------------------------------------------------------------------------------- */
 
-bool dial_is_frozen(struct login *login, uint32_t node, uint64_t limit_ms)
+bool dial_is_frozen(const struct dial *d, uint32_t node, uint64_t limit_ms)
 {
+    struct login *login = d->login;
     char address[HF_REACH_SERVER_SIZE];
     struct received reply = {0};
     struct failure f;
@@ -239,7 +244,7 @@ bool dial_is_frozen(struct login *login, uint32_t node, uint64_t limit_ms)
 
     client_lock();
     memcpy(address, login->cluster->addresses[node], sizeof address);
-    p = login->cluster->n_nodes > 1 ? pool_add(login, node) : NULL;
+    p = login->cluster->n_nodes > 1 ? pool_add(login, node, d->interrupt) : NULL;
     client_unlock();
     if (!p)
         return false;

@@ -7,6 +7,7 @@
 /* The attempts of one request. */
 struct dial {
     struct login *login;
+    const struct hf_reach_interrupt *interrupt;
     const char *database;
     uint32_t key; /* see login_key */
     bool wants_leader;
@@ -20,6 +21,6 @@ struct dial {
 /* Returns a busy socket, from the pool or a new one. It tries each node at most once, and returns NULL on failure. */
 struct pooled *dial_any(struct dial *d, struct failure *f);
 /* Whether the node does not even answer on a new connection, and there is another to turn to. */
-bool dial_is_frozen(struct login *login, uint32_t node, uint64_t limit_ms);
+bool dial_is_frozen(const struct dial *d, uint32_t node, uint64_t limit_ms);
 
 #endif

@@ -41,6 +41,8 @@ static int code_of(enum hf_wire_result result, int otherwise)
 {
     if (result == HF_WIRE_LOST || result == HF_WIRE_UNAVAILABLE)
         return FILE_ABORTED;
+    if (result == HF_WIRE_INTERRUPTED) /* after SQLITE_INTERRUPT, SQLite would keep the pages of a commit */
+        return otherwise == SQLITE_IOERR_WRITE ? FILE_ABORTED : SQLITE_INTERRUPT;
     if (result == HF_WIRE_DENIED)
         return SQLITE_IOERR_AUTH;
     if (result == HF_WIRE_FULL)
@@ -347,6 +349,7 @@ static int start(struct file *f, const char *name)
                          "the parameter begin or HOLDFAST_SQLITE_BEGIN must be deferred or immediate");
     if (hf_wire_open(f->database, parameter_of, &(struct uri){f->host, name}, &f->wire, why) != HF_WIRE_OK)
         return file_fail(f, SQLITE_CANTOPEN, "%s", why);
+    hf_wire_set_waits(f->wire, locks_ask_busy_handler, interrupt_is_due, f);
     f->cache = cache_open(hf_wire_login(f->wire), f->database, pages_max);
     return f->cache != NULL ? check_access(f) : SQLITE_NOMEM;
 }

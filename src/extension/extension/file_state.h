@@ -2,6 +2,7 @@
  *
  *   file.c       SQLite's methods, and the errors
  *   locks.c      SQLite's locks as a snapshot and the writer; the busy handler
+ *   interrupt.c  sqlite3_interrupt
  *   snapshot.c   the pages and the counters that SQLite sees
  *   commit.c     the checks and the differences of a commit
  *   foresight.c  the writes whose commit is known to fail
@@ -55,6 +56,9 @@ struct file {
     bool has_writer; /* possibly before SQLite asks for it */
     pid_t writer_pid;
     bool expects_retry;
+    bool has_given_up;           /* the busy handler, during the last shared lock */
+    bool stops_holder;           /* that was because the writer belongs to a thread that cannot run */
+    bool has_old_interrupt;      /* see interrupt_begin */
     const sqlite3_stmt *retried; /* only compared; NULL for the backup API */
 
     struct cache_view view;         /* remains after the transaction */
@@ -115,6 +119,13 @@ int locks_lower(struct file *f, int level);
 bool locks_is_immediate(const struct file *f);
 /* Releases the writer, and discards what has not been committed. */
 void locks_end_write(struct file *f);
+hf_wire_patience_fn locks_ask_busy_handler;
+
+/* ---- interrupt.c --------------------------------------------------------------------------------------- */
+
+/* At the shared lock. An interrupt remains until the next statement, and must not end a backup before that. */
+void interrupt_begin(struct file *f);
+bool interrupt_is_due(void *file);
 
 /* ---- snapshot.c ---------------------------------------------------------------------------------------- */
 

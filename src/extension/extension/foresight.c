@@ -82,6 +82,8 @@ int file_check_command(struct file *f, struct hf_slice row, size_t n_before, con
     *why = hf_wire_why(f->wire);
     if (result == HF_WIRE_OK)
         return SQLITE_OK;
+    if (result == HF_WIRE_INTERRUPTED)
+        return file_fail_request(f, result, SQLITE_INTERRUPT);
     return file_fail(f, result == HF_WIRE_REFUSED ? SQLITE_ERROR : SQLITE_ABORT, "the statement had no effect: %s",
                      *why);
 }

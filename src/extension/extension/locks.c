@@ -1,53 +1,67 @@
 /* locks.c: SQLite's shared lock is a snapshot, and its reserved lock is the database's writer.
  *
  * SQLite takes the shared lock first, so a snapshot is stale if another transaction commits during the wait for the
- * writer. A statement that is known to write therefore gets both with its shared lock. Any other gets SQLITE_BUSY and
- * keeps its turn, and is known to write when SQLite tries again (R721). */
+ * writer. A statement that is known to write therefore gets both with its shared lock. Any other gets SQLITE_BUSY, and
+ * is known to write when SQLite tries again (R721). The busy handler never runs within the reserved lock: if it did not
+ * return, SQLite would keep its snapshot for the next statement (R886). */
 #include "extension/file_state.h"
 
 #include "extension/client.h"
 #include "extension/commands.h"
 
+#include <dlfcn.h>
+#include <stdatomic.h>
+#include <stdio.h>
 #include <strings.h>
 #include <unistd.h>
 
-#define STATEMENTS_MAX  2048   /* a longer search would cost more than the round trip that it saves */
-#define POLL_US         100u   /* between the calls of a busy handler that sleeps by itself */
-#define RETRY_US        20000u /* SQLite calls the busy handler within this time after a stale lock */
-#define UPGRADE_WAIT_MS 10u    /* a transaction that has read succeeds only if the holder does not commit */
+#define STATEMENTS_MAX 2048   /* a longer search would cost more than the round trip that it saves */
+#define POLL_US        100u   /* between the calls of a busy handler that sleeps by itself */
+#define RETRY_US       20000u /* SQLite calls the busy handler within this time after a stale lock */
+#define NOTICE_MS      60000u /* between two messages about the holder on standard error */
 
 /* ---- the busy handler ---------------------------------------------------------------------------------- */
 
+/* It has no pointer and lapses by itself, because a handler may switch fibers or never return. */
 static _Thread_local struct {
-    uint32_t *wanted_us;     /* while ask_busy_handler runs */
     uint64_t skip_before_us; /* the next sleep would waste a turn */
+    uint32_t skipped_us;
 } sleeps;
 
 bool file_takes_sleep(int microseconds)
 {
-    uint64_t skip_before_us = sleeps.skip_before_us;
+    bool skips = sleeps.skip_before_us != 0 && client_now_us() < sleeps.skip_before_us;
 
     sleeps.skip_before_us = 0;
-    if (sleeps.wanted_us == NULL)
-        return skip_before_us != 0 && client_now_us() < skip_before_us;
-    *sleeps.wanted_us = microseconds > 0 ? (uint32_t)microseconds : 0;
-    sleeps.wanted_us = NULL;
-    return true;
+    sleeps.skipped_us = skips && microseconds > 0 ? (uint32_t)microseconds : 0;
+    return skips;
 }
 
-/* Only the handler knows the timeout. It may also have to let the thread run that has the writer, as in Ruby. */
-static uint32_t ask_busy_handler(void *data)
+/* Ruby's driver keeps the interpreter's lock. Releasing it here would deadlock threads that share a connection. */
+static bool stops_holder(const struct file *f)
 {
-    const struct file *f = data;
-    uint32_t wanted_us = 0;
+    int (*is_in_ruby)(void) =
+        hf_wire_is_locked_here(f->wire) ? (int (*)(void))dlsym(RTLD_DEFAULT, "ruby_thread_has_gvl_p") : NULL;
+
+    return is_in_ruby != NULL && is_in_ruby();
+}
+
+/* Only the handler knows the timeout. It may also have to let the thread run that has the writer. If it cannot, the
+ * wait would only stop the writers of all machines, so its sleeps are skipped until it gives up. */
+uint32_t locks_ask_busy_handler(void *data)
+{
+    struct file *f = data;
     bool continues;
 
-    sleeps.wanted_us = &wanted_us;
-    continues = f->busy.call(f->busy.argument) != 0;
-    sleeps.wanted_us = NULL;
+    do {
+        sleeps.skip_before_us = client_now_us() + RETRY_US;
+        sleeps.skipped_us = 0;
+        continues = f->busy.call(f->busy.argument) != 0;
+        sleeps.skip_before_us = 0;
+    } while (continues && sleeps.skipped_us != 0 && (f->stops_holder = f->stops_holder || stops_holder(f)));
     if (!continues)
         return 0;
-    return wanted_us != 0 ? wanted_us : POLL_US;
+    return sleeps.skipped_us != 0 ? sleeps.skipped_us : POLL_US;
 }
 
 /* ---- recognizing a write ------------------------------------------------------------------------------- */
@@ -89,6 +103,8 @@ static bool is_about_to_write(const struct file *f)
     const sqlite3_api_routines *api = f->host->api;
     sqlite3_stmt *s;
 
+    if (f->expects_retry && f->retried != NULL && f->retried == file_running_write(f))
+        return true;
     if (f->is_read_only || !find_writing_statement(f, &s))
         return false;
     if (f->expects_retry && s == f->retried)
@@ -108,17 +124,17 @@ static enum hf_wire_result request_view(struct file *f, struct cache_view *view)
 {
     bool writes = f->has_writer || locks_is_immediate(f) || is_about_to_write(f);
 
-    f->expects_retry = false;
+    f->expects_retry = f->has_writer = f->has_given_up = f->stops_holder = false;
     sleeps.skip_before_us = 0;
     if (writes) {
         enum hf_wire_result result;
 
-        hf_wire_set_patience(f->wire, ask_busy_handler, f);
         result = snapshot_request(f, true, view);
         f->has_writer = result == HF_WIRE_OK;
+        f->has_given_up = result == HF_WIRE_BUSY;
         f->writer_pid = getpid();
         /* Other failures are reported when SQLite asks for the reserved lock. */
-        if (result == HF_WIRE_OK || result == HF_WIRE_UNAVAILABLE)
+        if (result == HF_WIRE_OK || result == HF_WIRE_UNAVAILABLE || result == HF_WIRE_INTERRUPTED)
             return result;
     }
     return snapshot_request(f, false, view);
@@ -145,6 +161,7 @@ static int lock_shared(struct file *f)
     int rc = f->expects_retry && is_about_to_write(f) ? SQLITE_OK : pragmas_check_inherited(f);
 
     f->was_autocommit |= f->host->api->get_autocommit(*f->db) != 0;
+    interrupt_begin(f);
     if (rc == SQLITE_OK && f->view.epoch == 0)
         rc = commands_attached(f->host, *f->db);
     if (rc != SQLITE_OK)
@@ -157,22 +174,50 @@ static int lock_shared(struct file *f)
     return rc;
 }
 
-static int fail_stale(struct file *f)
+/* SQLite's message is always "database is locked", and a busy program gets it often. The first remedy is printed, and
+ * otherwise one message in a while. */
+static int fail_busy(struct file *f, int code, const char *why)
 {
-    return file_fail(f, SQLITE_BUSY_SNAPSHOT,
-                     "the database has changed since this transaction or an open cursor began to read; roll back and "
-                     "retry, or use BEGIN IMMEDIATE");
+    static atomic_bool has_advised;
+    static _Atomic uint64_t next_notice_ms;
+    bool is_deferred = !f->has_given_up && !f->begins_immediate && !f->host->api->get_autocommit(*f->db);
+    uint64_t due_ms = next_notice_ms, now_ms = client_now_ms();
+
+    (void)file_fail(f, code, "%s%s", why,
+                    is_deferred       ? "; a transaction that has read cannot wait for the writer, so set "
+                                        "HOLDFAST_SQLITE_BEGIN=immediate, or use BEGIN IMMEDIATE"
+                    : f->stops_holder ? "; it belongs to this process, whose other threads Ruby stops during "
+                                        "busy_timeout, so use a busy_handler that calls sleep"
+                                      : "");
+    if (is_deferred ? !atomic_exchange(&has_advised, true)
+                    : now_ms >= due_ms && atomic_compare_exchange_strong(&next_notice_ms, &due_ms, now_ms + NOTICE_MS))
+        (void)report(NULL, SQLITE_NOTICE, "database %s: %s", f->database, f->error);
+    return code;
 }
 
-static int prepare_retry(struct file *f)
+static int fail_stale(struct file *f)
 {
-    sqlite3_stmt *s;
+    return fail_busy(f, SQLITE_BUSY_SNAPSHOT,
+                     "the database is locked: it has changed since this transaction or an open cursor began to read");
+}
 
-    (void)find_writing_statement(f, &s);
-    f->retried = s;
+/* SQLite calls the busy handler, and tries again if that agrees. */
+static int prepare_retry(struct file *f, bool has_turn)
+{
+    f->retried = file_running_write(f);
     f->expects_retry = true;
-    sleeps.skip_before_us = client_now_us() + RETRY_US;
+    sleeps.skip_before_us = has_turn ? client_now_us() + RETRY_US : 0;
     return SQLITE_BUSY;
+}
+
+static int fail_locked(struct file *f, bool can_retry)
+{
+    const char *why = hf_wire_why(f->wire) + strlen("SQLITE_BUSY ");
+
+    if (!can_retry || f->has_given_up)
+        return fail_busy(f, SQLITE_BUSY, why);
+    snprintf(f->error, sizeof f->error, "%s", why); /* it is not known yet whether the statement fails */
+    return prepare_retry(f, false);
 }
 
 static int request_writer(struct file *f)
@@ -184,16 +229,15 @@ static int request_writer(struct file *f)
     if (f->is_outdated)
         return fail_stale(f);
     f->stats.locks++;
-    hf_wire_set_patience(f->wire, can_retry ? ask_busy_handler : NULL, f);
-    result = hf_wire_lock(f->wire, &f->view.version, can_retry ? 0 : UPGRADE_WAIT_MS, &is_current, &newer);
+    result = hf_wire_lock(f->wire, &f->view.version, can_retry, &is_current, &newer);
     if (result == HF_WIRE_BUSY)
-        return file_fail(f, SQLITE_BUSY, "another transaction is writing");
+        return fail_locked(f, can_retry);
     if (result == HF_WIRE_DENIED)
         return file_fail(f, SQLITE_READONLY, "%s", hf_wire_why(f->wire));
     if (result != HF_WIRE_OK)
         return file_fail_request(f, result, SQLITE_IOERR_LOCK);
     if (!is_current)
-        return can_retry ? prepare_retry(f) : fail_stale(f);
+        return can_retry ? prepare_retry(f, true) : fail_stale(f);
     f->has_writer = true;
     f->writer_pid = getpid();
     return SQLITE_OK;

@@ -17,6 +17,7 @@ sources = files(
   'file.c',
   'foresight.c',
   'indexes.c',
+  'interrupt.c',
   'journal.c',
   'link.c',
   'links.c',

@@ -25,6 +25,8 @@ static uint64_t next_duty_ms(const struct pooled *p)
 {
     uint64_t at_ms = p->holds != HOLDS_NOTHING ? p->due_ms : NEVER;
 
+    if (p->use == SOCKET_PARKED)
+        return p->idle_since_ms + POOL_PARKED_MS;
     if (p->turn_until_ms != 0)
         at_ms = hf_min_u64(at_ms, p->turn_until_ms);
     return p->use == SOCKET_IDLE ? hf_min_u64(at_ms, p->idle_since_ms + POOL_IDLE_MS) : at_ms;
@@ -75,7 +77,7 @@ static uint64_t attend(struct pooled *p, uint64_t now_ms)
 {
     if (p->use == SOCKET_BUSY)
         return NEVER;
-    if (now_ms < next_duty_ms(p) || do_duties(p, now_ms))
+    if (now_ms < next_duty_ms(p) || (p->use != SOCKET_PARKED && do_duties(p, now_ms)))
         return next_duty_ms(p);
     channel_disconnect(&p->channel);
     p->holds = HOLDS_NOTHING;
@@ -125,13 +127,14 @@ static void wake_at(uint64_t at_ms)
 
 /* ---- sockets ------------------------------------------------------------------------------------------- */
 
-struct pooled *pool_add(struct login *login, uint32_t node)
+struct pooled *pool_add(struct login *login, uint32_t node, const struct hf_reach_interrupt *interrupt)
 {
     struct pooled *p = malloc(sizeof *p);
 
     if (!p)
         return NULL;
-    *p = (struct pooled){.next = pool.sockets, .id = ++pool.last_id, .login = login, .node = node, .channel.fd = -1};
+    *p = (struct pooled){.next = pool.sockets, .id = ++pool.last_id, .login = login, .node = node};
+    p->channel = (struct channel){.fd = -1, .interrupt = interrupt};
     login->n_users++;
     pool.sockets = p;
     return p;
@@ -143,7 +146,7 @@ void pool_drop(struct pooled *p)
 
     while (*at && *at != p)
         at = &(*at)->next;
-    if (!*at) /* a busy handler has called fork() */
+    if (!*at) /* a signal handler has called fork() */
         return;
     *at = p->next;
     pool.n_idle -= p->use == SOCKET_IDLE;
@@ -190,10 +193,11 @@ void pool_release(struct pooled *p, enum socket_use use)
         if (pool.n_idle == POOL_IDLE_MAX)
             drop_oldest();
         pool.n_idle++;
-        p->idle_since_ms = now_ms;
         channel_trim(&p->channel);
     }
     p->use = use;
+    p->idle_since_ms = now_ms;
+    p->channel.interrupt = NULL;
     wake_at(attend(p, now_ms));
 }
 
@@ -205,6 +209,16 @@ void pool_avoid(struct cluster *cluster, uint32_t node)
         if (p->use == SOCKET_IDLE && p->login->cluster == cluster && p->node == node)
             pool_drop(p);
     }
+}
+
+bool pool_has_lock(const struct login *login, const char *database)
+{
+    const struct pooled *p = pool.sockets;
+
+    while (p && !(p->use == SOCKET_RESERVED && p->login == login && p->holds == HOLDS_LOCK &&
+                  strcmp(p->database, database) == 0))
+        p = p->next;
+    return p != NULL;
 }
 
 /* ---- fork and exit ------------------------------------------------------------------------------------- */

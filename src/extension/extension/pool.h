@@ -8,6 +8,7 @@
 
 #define POOL_IDLE_MAX      64u
 #define POOL_IDLE_MS       30000u
+#define POOL_PARKED_MS     250u /* then the socket is closed, which releases the writer if the node has granted it */
 #define POOL_DATABASE_SIZE 256u
 
 enum holding {
@@ -20,6 +21,7 @@ enum holding {
 enum socket_use {
     SOCKET_BUSY,     /* a call is running, and may use the socket without the mutex */
     SOCKET_RESERVED, /* for a handle, between its calls */
+    SOCKET_PARKED,   /* a busy handler is running, and may never return. A reply may be outstanding */
     SOCKET_IDLE,
 };
 
@@ -29,7 +31,7 @@ struct pooled {
     struct login *login;
     uint32_t node;
     enum socket_use use;
-    uint64_t idle_since_ms;
+    uint64_t idle_since_ms; /* or parked */
     struct channel channel;
     /* The state of the connection on the node. */
     struct level level;
@@ -47,7 +49,7 @@ uint64_t pool_generation(void);
 
 /* These return a busy socket, or NULL. The first is not connected. The second is an idle one, of this node or of any;
  * it prefers the socket `last`, and takes a kept turn only from that. */
-struct pooled *pool_add(struct login *login, uint32_t node);
+struct pooled *pool_add(struct login *login, uint32_t node, const struct hf_reach_interrupt *interrupt);
 struct pooled *pool_borrow(const struct login *login, uint32_t node, uint64_t last);
 /* Returns the turn, if the socket has kept one. A busy socket needs no mutex. */
 void pool_return_turn(struct pooled *p);
@@ -57,6 +59,9 @@ void pool_release(struct pooled *p, enum socket_use use);
 void pool_drop(struct pooled *p);
 /* Avoids a node that has failed, and closes its idle sockets. */
 void pool_avoid(struct cluster *cluster, uint32_t node);
+
+/* Whether another handle of the process has the writer of this database, between its calls. */
+bool pool_has_lock(const struct login *login, const char *database);
 
 /* Ends the thread's work at exit, and returns the first socket. */
 struct pooled *pool_stop(void);

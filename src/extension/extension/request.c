@@ -5,11 +5,11 @@
 #include "extension/dial.h"
 
 #include <holdfast/errors.h>
-#include <poll.h>
 
 #define PROBE_FIRST_MS 1000u /* of silence, after which a second connection tests the node */
 #define PROBE_MAX_MS   4000u
 #define SILENCE_MIN_MS 6000u /* before a request to a live node is repeated; more than it waits for a leader */
+#define SUSPECT_MS     200u  /* of silence, after which an interrupt counts against the node */
 #define LAZY_END_MS    250u
 
 /* ---- the socket ---------------------------------------------------------------------------------------- */
@@ -21,11 +21,38 @@ void request_enter(struct hf_wire *w)
         w->socket = NULL;
         w->has_lock = false;
     }
+    if (w->parked != 0) /* the reply to an abandoned request must reach no other (R886) */
+        request_disconnect(w);
+    w->parked = 0;
     if (!w->socket)
         return;
     client_lock();
     w->socket->use = SOCKET_BUSY;
     client_unlock();
+    w->socket->channel.interrupt = &w->interrupt;
+}
+
+/* A busy handler can leave by longjmp or an exception, so the socket is left to the pool's thread meanwhile. */
+bool request_consult(struct hf_wire *w, struct request *r)
+{
+    uint64_t id = w->parked = w->socket ? w->socket->id : 0;
+
+    client_lock();
+    if (w->socket)
+        pool_release(w->socket, SOCKET_PARKED);
+    client_unlock();
+    r->step_us = w->patience(w->interrupt.data);
+    if (w->parked == id)
+        w->parked = 0;
+    else /* the handler or another fiber has used the connection */
+        r->step_us = 0;
+    request_enter(w);
+    return w->socket && channel_is_ours(&w->socket->channel);
+}
+
+bool request_is_interrupted(struct hf_wire *w)
+{
+    return hf_reach_is_interrupted(&w->interrupt) && !FAIL(&w->failure, HF_WIRE_INTERRUPTED, "it was interrupted");
 }
 
 void request_leave(struct hf_wire *w)
@@ -65,6 +92,7 @@ static bool is_usable(struct pooled *p, const struct request *r)
 static void adopt(struct hf_wire *w, struct pooled *p)
 {
     w->socket = p;
+    p->channel.interrupt = &w->interrupt;
     if (strcmp(p->database, w->database) != 0)
         pool_return_turn(p);
     memcpy(p->database, w->database, sizeof p->database);
@@ -102,21 +130,17 @@ static uint64_t silence_max_ms(const struct attempt *a)
 }
 
 /* Waits like channel_receive, and meanwhile consults the handle's patience. */
-static enum channel_state wait_patiently(struct hf_wire *w, uint64_t until_us, uint32_t *step_us)
+static enum channel_state wait_patiently(struct hf_wire *w, uint64_t until_us, struct request *r)
 {
-    struct channel *c = &w->socket->channel;
-
     for (;;) {
-        enum channel_state state = channel_receive(c, &w->reply, client_now_us() + *step_us, &w->failure);
+        enum channel_state state =
+            channel_receive(&w->socket->channel, &w->reply, client_now_us() + r->step_us, &w->failure);
 
-        if (state != CHANNEL_WAITING)
+        if (state != CHANNEL_WAITING || hf_reach_is_interrupted(&w->interrupt))
             return state;
-        if (*step_us == 0)
+        if (r->step_us == 0 || !request_consult(w, r))
             break;
-        *step_us = w->patience(w->patience_data);
-        if (!channel_is_ours(c))
-            break;
-        if (*step_us != 0 && client_now_us() >= until_us)
+        if (r->step_us != 0 && client_now_us() >= until_us)
             return state;
     }
     failure_set(&w->failure, HF_WIRE_BUSY, "another connection is writing to the database");
@@ -135,7 +159,7 @@ static bool receive(struct attempt *a, bool is_patient)
     for (;;) {
         uint64_t now_ms = client_now_ms(), next_ms = now_ms + hf_backoff_next(&probes, PROBE_FIRST_MS, PROBE_MAX_MS);
         uint64_t until_us = is_over ? 0 : hf_min_u64(next_ms, c->active_ms + limit_ms) * 1000;
-        enum channel_state state = is_patient && !is_over ? wait_patiently(w, until_us, &a->r->step_us)
+        enum channel_state state = is_patient && !is_over ? wait_patiently(w, until_us, a->r)
                                                           : channel_receive(c, &w->reply, until_us, &w->failure);
         uint64_t silent_ms;
 
@@ -144,9 +168,13 @@ static bool receive(struct attempt *a, bool is_patient)
         if (is_over)
             break;
         silent_ms = client_now_ms() - c->active_ms;
+        if (request_is_interrupted(w)) {
+            w->failure.is_timeout = a->r->wait_ms == 0 && silent_ms >= SUSPECT_MS;
+            return false;
+        }
         is_over = silent_ms >= limit_ms ||
                   (silent_ms >= PROBE_FIRST_MS / 2 &&
-                   dial_is_frozen(w->login, w->socket->node, hf_min_u64(HF_REACH_CONNECT_MS, limit_ms - silent_ms)));
+                   dial_is_frozen(&a->dial, w->socket->node, hf_min_u64(HF_REACH_CONNECT_MS, limit_ms - silent_ms)));
     }
     failure_set(&w->failure, HF_WIRE_UNAVAILABLE, "timed out");
     w->failure.is_timeout = true;
@@ -288,8 +316,10 @@ static bool handle_error(struct attempt *a, const char *error)
 static bool pause_before_retry(struct attempt *a)
 {
     struct hf_wire *w = a->w;
-    uint64_t now_ms = client_now_ms(), until_ms;
+    uint64_t now_ms = client_now_ms();
 
+    if (request_is_interrupted(w))
+        return false;
     /* One repetition is always due: the time may have passed while this process was stopped. */
     if (a->n_failed++ == 0) {
         uint64_t grace_ms = is_long(a->r) ? w->timeout_ms : hf_min_u64(w->timeout_ms, HF_REACH_CONNECT_MS);
@@ -301,10 +331,9 @@ static bool pause_before_retry(struct attempt *a)
     if (now_ms >= a->dial.deadline_ms)
         return FAIL(&w->failure, HF_WIRE_UNAVAILABLE, "the cluster has been unavailable for %u ms (%s)", w->timeout_ms,
                     w->failure.why);
-    until_ms = hf_min_u64(now_ms + hf_reach_pause_ms(&a->backoff), a->dial.deadline_ms);
-    for (; now_ms < until_ms; now_ms = client_now_ms())
-        (void)poll(NULL, 0, (int)(until_ms - now_ms));
-    return true;
+    (void)client_wait(-1, 0, hf_min_u64(now_ms + hf_reach_pause_ms(&a->backoff), a->dial.deadline_ms) * 1000,
+                      &w->interrupt);
+    return !request_is_interrupted(w);
 }
 
 static bool attach(struct attempt *a)
@@ -335,6 +364,7 @@ bool request_run(struct hf_wire *w, struct request *r)
     struct attempt a = {.w = w,
                         .r = r,
                         .dial = {.login = w->login,
+                                 .interrupt = &w->interrupt,
                                  .database = w->database,
                                  .key = w->key,
                                  .wants_leader = w->level.kind == LEVEL_LINEARIZABLE,
@@ -347,6 +377,8 @@ bool request_run(struct hf_wire *w, struct request *r)
         r->error = NULL;
         if (!attach(&a))
             may_repeat = !a.dial.is_hopeless;
+        else if (r->is_final && request_is_interrupted(w)) /* a commit that is not sent is not in doubt */
+            return false;
         else if (exchange(&a))
             return true;
         else

@@ -11,7 +11,7 @@ struct hf_wire {
     struct level level;
     uint32_t timeout_ms;
     hf_wire_patience_fn *patience;
-    void *patience_data;
+    struct hf_reach_interrupt interrupt; /* its data is also that of `patience` */
     /* The transaction. It can outlive its socket. */
     bool has_snapshot, has_lock;
     struct hf_wire_version version;
@@ -19,6 +19,7 @@ struct hf_wire {
     struct hf_wire_room page_room; /* of the last lock */
     uint64_t generation;           /* see pool_generation */
     struct pooled *socket;         /* may be NULL */
+    uint64_t parked;               /* the ID of that socket, until `patience` returns; 0 = it is not running */
     uint64_t last_socket;
     uint64_t read_socket; /* that of its last BEGIN; 0 = none */
     /* The results of the last call. */
@@ -51,6 +52,10 @@ void request_disconnect(struct hf_wire *w);
 
 /* On success, the handle has a socket, and w->reply is the last reply, which is not an error. */
 bool request_run(struct hf_wire *w, struct request *r);
+/* Sets r->step_us from the handle's patience. Returns false if the socket has been closed meanwhile. */
+bool request_consult(struct hf_wire *w, struct request *r);
+/* Sets w->failure if the result is true. */
+bool request_is_interrupted(struct hf_wire *w);
 /* Refuses w->reply, and returns false. */
 bool request_reject(struct hf_wire *w);
 

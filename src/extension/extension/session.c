@@ -77,6 +77,11 @@ static bool await_closes(struct pooled *p, uint64_t until_us)
     return channel_is_ours(&p->channel) && channel_receive(&p->channel, NULL, until_us, &ignored) != CHANNEL_BROKEN;
 }
 
+static bool is_at_rest(const struct pooled *p)
+{
+    return p->use == SOCKET_RESERVED || p->use == SOCKET_IDLE;
+}
+
 /* The wait for the mutex is limited, because a signal handler may call exit() while its thread has it. */
 static void close_all(void)
 {
@@ -87,13 +92,13 @@ static void close_all(void)
         return;
     sockets = pool_stop();
     for (struct pooled *p = sockets; p; p = p->next) {
-        if (p->use != SOCKET_BUSY && channel_check(&p->channel)) {
+        if (is_at_rest(p) && channel_check(&p->channel)) {
             post_close(p, retire(session_of(p->login)));
             (void)await_closes(p, 0);
         }
     }
     for (struct pooled *p = sockets; p; p = p->next)
-        if (p->use != SOCKET_BUSY && !await_closes(p, until_us))
+        if (is_at_rest(p) && !await_closes(p, until_us))
             channel_disconnect(&p->channel);
     client_unlock();
 }

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #define QUEUE_MS       60000u /* one wait for the writer */
+#define UPGRADE_MS     10u    /* a transaction that has read succeeds only if the holder does not commit */
 #define SERVER_KEEP_MS 10000u /* the server keeps a lock on a newer version beyond the first renewal */
 #define SERVER_TURN_MS 1000u  /* and a turn, in case this process stops */
 #define TURN_MS        10u    /* the library returns a turn that SQLite does not use */
@@ -52,6 +53,12 @@ enum hf_wire_result hf_wire_open(const char *database, hf_wire_parameter_fn *par
     result = w ? w->failure.result : HF_WIRE_NO_MEMORY;
     free(w);
     return result;
+}
+
+void hf_wire_set_waits(struct hf_wire *w, hf_wire_patience_fn *patience, bool (*is_interrupted)(void *data), void *data)
+{
+    w->patience = patience;
+    w->interrupt = (struct hf_reach_interrupt){is_interrupted, data};
 }
 
 void hf_wire_close(struct hf_wire *w)
@@ -230,10 +237,14 @@ enum hf_wire_result hf_wire_query(struct hf_wire *w, const struct hf_slice *argu
 
 /* ---- the lock ------------------------------------------------------------------------------------------ */
 
-void hf_wire_set_patience(struct hf_wire *w, hf_wire_patience_fn *patience, void *data)
+bool hf_wire_is_locked_here(const struct hf_wire *w)
 {
-    w->patience = patience;
-    w->patience_data = data;
+    bool is_locked;
+
+    client_lock();
+    is_locked = pool_has_lock(w->login, w->database);
+    client_unlock();
+    return is_locked;
 }
 
 static uint32_t limit_at(const struct hf_answer *reply, size_t i)
@@ -243,19 +254,24 @@ static uint32_t limit_at(const struct hf_answer *reply, size_t i)
     return value->kind == HF_ANSWER_INTEGER && value->number <= UINT32_MAX ? (uint32_t)value->number : 0;
 }
 
+/* Only a request that begins a snapshot consults the handle's patience. */
 static bool wait_for_writer(struct hf_wire *w, struct request r, const struct hf_wire_version *version,
                             uint32_t keep_ms, struct hf_wire_snapshot *out)
 {
     for (;;) {
+        bool can_queue;
+
         r.command = WORDS(PAGES(w, "LOCK"), VERSION(version), NUMBER(r.wait_ms), NUMBER(keep_ms));
         if (request_run(w, &r))
             break;
-        if (w->failure.result != HF_WIRE_BUSY || !r.error || !w->patience)
+        if (w->failure.result != HF_WIRE_BUSY || r.begin.n == 0)
             return false;
-        r.step_us = w->patience(w->patience_data);
-        if (r.step_us == 0)
+        /* A handler so slow that its socket is closed would miss each reply, so the next request does not wait. */
+        can_queue = r.error && request_consult(w, &r);
+        if (request_is_interrupted(w) || r.step_us == 0)
             return false;
-        r.wait_ms = QUEUE_MS;
+        r.wait_ms = can_queue ? QUEUE_MS : 0;
+        r.step_us = can_queue ? r.step_us : 0;
     }
     w->socket->turn_until_ms = 0;
     w->socket->channel.has_lost_lock = false;
@@ -264,17 +280,18 @@ static bool wait_for_writer(struct hf_wire *w, struct request r, const struct hf
     return decode_snapshot(w->reply.answer, 1, &w->room, out) || reject(w);
 }
 
-enum hf_wire_result hf_wire_lock(struct hf_wire *w, const struct hf_wire_version *version, uint32_t wait_ms,
+enum hf_wire_result hf_wire_lock(struct hf_wire *w, const struct hf_wire_version *version, bool can_retry,
                                  bool *is_current, struct hf_wire_snapshot *newer)
 {
     request_enter(w);
     *is_current = false;
-    if (!wait_for_writer(w, (struct request){.wait_ms = wait_ms}, version, w->patience ? SERVER_TURN_MS : 0, newer))
+    if (!wait_for_writer(w, (struct request){.wait_ms = can_retry ? 0 : UPGRADE_MS}, version,
+                         can_retry ? SERVER_TURN_MS : 0, newer))
         return finish(w, false);
     *is_current = w->has_lock = hf_answer_at(w->reply.answer, 0)->number == 1;
     if (w->has_lock)
         hold(w, &newer->version);
-    else if (w->patience)
+    else if (can_retry)
         w->socket->turn_until_ms = client_now_ms() + TURN_MS;
     return finish(w, true);
 }
@@ -333,7 +350,7 @@ enum hf_wire_result hf_wire_check(struct hf_wire *w, struct hf_slice row)
         return finish(w, FAIL_MEMORY(&w->failure));
     r.command = (struct words){(void *)w->room.data, head.n + n};
     if (!request_run(w, &r))
-        return finish(w, w->failure.result != HF_WIRE_UNAVAILABLE);
+        return finish(w, w->failure.result != HF_WIRE_UNAVAILABLE && w->failure.result != HF_WIRE_INTERRUPTED);
     return finish(w, w->reply.answer->kind != HF_ANSWER_STRING ||
                          FAIL(&w->failure, HF_WIRE_REFUSED, "%.*s", (int)w->reply.answer->bytes.len,
                               (const char *)w->reply.answer->bytes.ptr));

@@ -27,6 +27,7 @@ enum hf_wire_result {
     HF_WIRE_FULL,          /* a disk or a size limit */
     HF_WIRE_REFUSED,       /* any other error of the server, or a malformed reply */
     HF_WIRE_NO_MEMORY,
+    HF_WIRE_INTERRUPTED,
 };
 
 /* u32 file, u32 pages, and the sum. */
@@ -74,6 +75,12 @@ typedef const char *hf_wire_parameter_fn(void *data, const char *name);
 /* Reads the variables and the parameters, and sends nothing. `parameter` may be NULL. On failure, fills `why`. */
 enum hf_wire_result hf_wire_open(const char *database, hf_wire_parameter_fn *parameter, void *data,
                                  struct hf_wire **out, char why[HF_WIRE_WHY_BYTES]);
+/* A handle that writes needs these. `patience` is called repeatedly while the handle is in the writer's queue, and
+ * returns the microseconds until the next call, or 0 to give up. It may sleep, and need not return. `is_interrupted`
+ * ends any wait. */
+typedef uint32_t hf_wire_patience_fn(void *data);
+void hf_wire_set_waits(struct hf_wire *w, hf_wire_patience_fn *patience, bool (*is_interrupted)(void *data),
+                       void *data);
 /* Releases the lock and the snapshot. Accepts NULL. */
 void hf_wire_close(struct hf_wire *w);
 /* Equal only for handles with the same cluster, user, password and tenant, and never reused in a process. Cached pages
@@ -105,17 +112,14 @@ void hf_wire_end(struct hf_wire *w);
 
 /* ---- writing ------------------------------------------------------------------------------------------- */
 
-/* Called repeatedly while another connection has the writer, and the handle keeps its place in the queue. Returns the
- * microseconds until the next call, or 0 to give up. It may sleep. */
-typedef uint32_t hf_wire_patience_fn(void *data);
-void hf_wire_set_patience(struct hf_wire *w, hf_wire_patience_fn *patience, void *data);
-
-/* Waits for the database's writer: for wait_ms, and then while the handle has patience. If *is_current, the handle has
- * the lock. Otherwise `newer` describes the current version, and the snapshot remains. A handle with a function for its
- * patience then keeps its turn for some milliseconds, also after hf_wire_end. */
-enum hf_wire_result hf_wire_lock(struct hf_wire *w, const struct hf_wire_version *version, uint32_t wait_ms,
+/* Whether another handle of the process has the database's writer. */
+bool hf_wire_is_locked_here(const struct hf_wire *w);
+/* Waits briefly for the database's writer, or with `can_retry` not at all. If *is_current, the handle has the lock.
+ * Otherwise `newer` describes the current version, and the snapshot remains. With `can_retry`, the handle then keeps
+ * its turn for some milliseconds, also after hf_wire_end. */
+enum hf_wire_result hf_wire_lock(struct hf_wire *w, const struct hf_wire_version *version, bool can_retry,
                                  bool *is_current, struct hf_wire_snapshot *newer);
-/* Takes the lock in the same way, and begins a snapshot of the version that is current then. */
+/* Waits for the lock while the handle has patience, and begins a snapshot of the version that is current then. */
 enum hf_wire_result hf_wire_begin_locked(struct hf_wire *w, const struct hf_wire_version *known,
                                          struct hf_wire_snapshot *out);
 /* The sizes in pages to which a commit can make the database grow; 0 = no known limit. */

@@ -52,10 +52,25 @@ static void *run_lookup(void *arg)
     return NULL;
 }
 
-/* getaddrinfo_a() does not suit: after fork(), it waits for the threads of the parent. */
-int hf_reach_look_up(const char *host, uint64_t limit_ms, struct addrinfo **found)
+static bool join(pthread_t thread, uint64_t limit_ms, const struct hf_reach_interrupt *interrupt)
 {
-    struct timespec until;
+    for (uint64_t ms = 0; ms < limit_ms && !hf_reach_is_interrupted(interrupt); ms += HF_REACH_INTERRUPT_MS) {
+        struct timespec until;
+
+        clock_gettime(CLOCK_REALTIME, &until);
+        until.tv_nsec += HF_REACH_INTERRUPT_MS * 1000000L;
+        until.tv_sec += until.tv_nsec / 1000000000;
+        until.tv_nsec %= 1000000000;
+        if (pthread_timedjoin_np(thread, NULL, &until) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* getaddrinfo_a() does not suit: after fork(), it waits for the threads of the parent. */
+int hf_reach_look_up(const char *host, uint64_t limit_ms, const struct hf_reach_interrupt *interrupt,
+                     struct addrinfo **found)
+{
     struct lookup *l;
     pthread_t thread;
     int rc = EAI_AGAIN;
@@ -71,11 +86,7 @@ int hf_reach_look_up(const char *host, uint64_t limit_ms, struct addrinfo **foun
         free(l);
         return resolve(host, 0, found);
     }
-    clock_gettime(CLOCK_REALTIME, &until);
-    limit_ms += (uint64_t)until.tv_nsec / 1000000;
-    until.tv_sec += (time_t)(limit_ms / 1000);
-    until.tv_nsec = (long)(limit_ms % 1000 * 1000000);
-    if (pthread_timedjoin_np(thread, NULL, &until) == 0) {
+    if (join(thread, limit_ms, interrupt)) {
         rc = l->rc;
         *found = l->found;
         l->found = NULL;

@@ -52,9 +52,23 @@ uint32_t hf_reach_find_server(char servers[][HF_REACH_SERVER_SIZE], uint32_t n, 
 
 struct addrinfo;
 
+/* Ends a wait early. It is asked at least this often. */
+#define HF_REACH_INTERRUPT_MS 25u
+struct hf_reach_interrupt {
+    bool (*is_due)(void *data);
+    void *data;
+};
+
+/* Accepts NULL, and one without a function. */
+static inline bool hf_reach_is_interrupted(const struct hf_reach_interrupt *i)
+{
+    return i != NULL && i->is_due != NULL && i->is_due(i->data);
+}
+
 /* Resolves a name within a time limit; the C library would wait half a minute for the name of a dead node. Returns 0,
  * or an error for gai_strerror. */
-int hf_reach_look_up(const char *host, uint64_t limit_ms, struct addrinfo **found);
+int hf_reach_look_up(const char *host, uint64_t limit_ms, const struct hf_reach_interrupt *interrupt,
+                     struct addrinfo **found);
 /* A long SQL statement and a dead machine are both silent. After this call, the kernel detects the latter in about half
  * a minute. */
 void hf_reach_keep_alive(int fd);

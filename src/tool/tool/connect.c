@@ -29,7 +29,7 @@ static redisContext *connect_to_any(const char *host, int port, struct timeval l
 {
     struct addrinfo *found = NULL;
     redisContext *link = NULL;
-    int rc = hf_reach_look_up(host, HF_REACH_NAME_MS, &found);
+    int rc = hf_reach_look_up(host, HF_REACH_NAME_MS, NULL, &found);
 
     snprintf(why, why_size, "%s", rc != 0 ? gai_strerror(rc) : "out of memory");
     for (const struct addrinfo *ai = found; rc == 0 && ai != NULL && link == NULL; ai = ai->ai_next) {
