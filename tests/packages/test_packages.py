@@ -244,6 +244,7 @@ def test_machine_of_an_application(release):
                 "holdfast exec sqlite3 shop.db 'CREATE TABLE t AS SELECT 7'")
         rows = app.run(f"{login} sqlite3 :memory: '.load libholdfast-sqlite' '.open shop.db' 'SELECT * FROM t'")
         assert rows.strip() == "7", rows
+        assert "holdfast-sqlite.cjs" in app.run(f"{login} holdfast exec printenv NODE_OPTIONS")
         release.install(app)
         app.wait_for_write("beside")
         for m, package in (node, "holdfast-client"), (app, "holdfast"):

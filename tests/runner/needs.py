@@ -69,6 +69,8 @@ NEEDS = {
     "better-sqlite3": Need("nodejs npm g++ make", "get_better_sqlite3", 60, 55),
     "node": conda("node", "nodejs=26", CURRENT_NODE="bin/node"),
     "better-sqlite3-13": npm("tests/clients/extension/node-current", "--ignore-scripts"),
+    "applications": Need("php-cli php-fpm php-intl php-mbstring php-sqlite3 php-xml libfcgi-bin", "get_applications",
+                         10, 3, (("APPLICATIONS", "build-applications"),)),
     "compilers": Need("clang libclang-rt-dev g++"),
     "linters": npm("tests/lint", packages="clang-format clang-tidy cppcheck flake8 mypy mkdocs libpq-dev"),
     "man": Need("man-db zsh"),

@@ -1,16 +1,29 @@
 # shellcheck shell=bash
 # Sourced by the commands in needs.py: installs programs from other sources than Debian's packages.
 
+download_packages() { # PACKAGE...
+    apt-get download -q "$@" && return
+    # If no package was missing, apt may not have its lists yet.
+    if [ "$(id -u)" = 0 ]; then apt-get update -q; else sudo -n apt-get update -q; fi && apt-get download -q "$@"
+}
+
 # Only its programs, because the package starts a server.
 get_prometheus() {
     [ ! -x build-prometheus/usr/bin/promtool ] || return 0
     rm -rf build-prometheus && mkdir build-prometheus && cd build-prometheus || return
-    # If no package was missing, apt may not have its lists yet.
-    if ! apt-get download -q prometheus; then
-        if [ "$(id -u)" = 0 ]; then apt-get update -q; else sudo -n apt-get update -q; fi &&
-            apt-get download -q prometheus || return
-    fi
-    dpkg -x prometheus_*.deb .
+    download_packages prometheus && dpkg -x prometheus_*.deb .
+}
+
+# The test unpacks them, because an installation would start a web server and a name server.
+get_applications() {
+    [ ! -e build-applications/complete ] || return 0
+    rm -rf build-applications && mkdir -p build-applications/{mediawiki,powerdns} || return
+    (cd build-applications/mediawiki && download_packages mediawiki mediawiki-classes) || return
+    local libraries
+    libraries=$(apt-get install -s --no-install-recommends pdns-server | awk '$1 == "Inst" && $2 ~ /^lib/ {print $2}')
+    # shellcheck disable=SC2086 # a list of names
+    (cd build-applications/powerdns && download_packages pdns-server pdns-backend-sqlite3 $libraries) &&
+        touch build-applications/complete
 }
 
 # from_conda NAME PACKAGE...: installs into build-conda/NAME. A failure counts as a skip, because some tests only check
