@@ -41,6 +41,12 @@ void hf_route_set_ready_cb(struct hf_route *route, void (*on_ready)(void *data),
     hf_lane_set_ready_cb(LANE(route), on_ready, data);
 }
 
+void hf_route_set_client(struct hf_route *route, const struct hf_client *client)
+{
+    (void)route;
+    (void)client;
+}
+
 uint32_t hf_route_shard_of(const struct hf_route *route, const struct hf_dispatch_req *req)
 {
     (void)route;
