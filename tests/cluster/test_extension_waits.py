@@ -55,6 +55,10 @@ def error_text(db):
 # ---- busy handlers ----
 
 
+def asks_for_lock(node, program):
+    return re.search(rf"\[{program.proc.pid}\]@.* cmd=sql.pages\|lock ", node.call("CLIENT", "LIST").decode())
+
+
 @scene
 def test_r886_a_busy_handler_that_does_not_return(s, holder):
     """The comment hides the write, so that SQLite takes its shared lock first."""
@@ -68,14 +72,14 @@ def test_r886_a_busy_handler_that_does_not_return(s, holder):
         assert lib.sqlite3_open_v2(path.encode(), ctypes.byref(handle), 0x42 | NO_MUTEX, None) == 0""",
           path=uri(s.name))
     for n, (sql, n_calls) in enumerate((sql, n_calls) for sql in (STEP, f"/**/ {STEP}") for n_calls in (0, 3)):
+        other.script(f"BEGIN; {STEP}")
+        assert p.run("jump.abandon(handle, sql.encode(), n), db1.commit(), run(check)", sql=sql, n=n_calls,
+                     check=f"SELECT iif(n = {2 * n + 1}, 1, json('outdated')) FROM t") == (1, None, 0)
         holder.script(f"BEGIN; {STEP}")
-        assert p.run("jump.abandon(handle, sql.encode(), n), run('SELECT n FROM t')", sql=sql, n=n_calls) == (1, 0)
-        assert p.run("jump.abandon(handle, sql.encode(), n)", sql=sql, n=n_calls)
-        assert other.value("SELECT n FROM t") == 2 * n
+        assert p.run("jump.abandon(handle, sql.encode(), n)")
+        assert other.value("SELECT n FROM t") == 2 * n + 1
+        wait_for("the end of the request", lambda: not asks_for_lock(s.node, p))
         holder.execute("COMMIT")
-        s.connect(timeout=5).execute(STEP)  # the node would keep an unused lock for 10 s
-        assert other.value("SELECT n FROM t") == 2 * n + 2
-        assert p.run("run(sql)", sql=f"SELECT iif(n = {2 * n + 2}, 1, json('outdated')) FROM t") == 0
     assert p.run("run(sql), lib.sqlite3_close(handle)", sql=STEP) == (0, 0)
     assert s.value("SELECT n FROM t") == 9 and p.stderr() == ""
 
@@ -98,10 +102,10 @@ def test_a_handler_that_outlasts_its_socket_gets_the_writer(s, holder):
     holder.script(f"BEGIN; {STEP}")
     p.send("run(sql)", sql=STEP)
     wait_for("the handler", lambda: os.path.exists(f"{s.dir}/queued"))
+    wait_for("the end of the request", lambda: not asks_for_lock(s.node, p))
     holder.execute("COMMIT")
-    s.connect(timeout=5).execute(STEP)
     open(f"{s.dir}/resume", "w").close()
-    assert p.read() == 0 and s.value("SELECT n FROM t") == 3
+    assert p.read() == 0 and s.value("SELECT n FROM t") == 2
 
 
 # ---- interrupts ----
