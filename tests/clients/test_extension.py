@@ -24,7 +24,7 @@ sys.path.insert(0, str(HERE.parent / "cluster"))
 import manual  # noqa: E402
 from extension import LIBRARY, environment, exports  # noqa: E402
 from harness import CLEAN, PATIENCE, SUITE, Cluster, ReplyError, run_tests, wait_for  # noqa: E402
-from relay import Relay  # noqa: E402
+from relay import Tripwire  # noqa: E402
 
 PAGE = (HERE.parents[1] / "docs/use/frameworks.md").read_text()
 BUILD = os.path.dirname(LIBRARY)
@@ -143,35 +143,10 @@ def installed(framework):
     return app
 
 
-class Tripwire(Relay):
-    """Runs an action once: before a subcommand of SQL.PAGES reaches a follower, or in place of its reply."""
-
-    def __init__(self):
-        super().__init__(cluster().followers()[0].port)
-        self.word = self.before = self.instead_of_reply = self.waiting = None
-
-    def arm(self, word, before=None, instead_of_reply=None):
-        self.before, self.instead_of_reply, self.word = before, instead_of_reply, f"\r\n{word}\r\n".encode()
-
-    def forward(self, conn, is_reply, data):
-        if not is_reply and self.word and self.word in data:
-            self.word, self.waiting = None, self.instead_of_reply and conn
-            if self.before:
-                self.before()
-        elif is_reply and conn is self.waiting and b"*" in data:
-            self.waiting = None
-            self.instead_of_reply()
-            return b""
-        return data
-
-    def disconnect(self):
-        self.refuses = True
-        self.cut()
-
-
 @contextlib.contextmanager
 def relayed(app, **variables):
-    with Tripwire() as relay, app.process(relay, HOLDFAST_SQLITE_NODES="given", **variables) as order:
+    with (Tripwire(cluster().followers()[0].port) as relay,
+          app.process(relay, HOLDFAST_SQLITE_NODES="given", **variables) as order):
         expect(order("first"), "ok")
         yield relay, order
 

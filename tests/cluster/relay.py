@@ -96,6 +96,32 @@ class Relay:
         shut(origin, target)
 
 
+class Tripwire(Relay):
+    """Runs an action once: before a subcommand of SQL.PAGES reaches the node, or in place of its reply."""
+
+    def __init__(self, to_port):
+        super().__init__(to_port)
+        self.word = self.before = self.instead_of_reply = self.waiting = None
+
+    def arm(self, word, before=None, instead_of_reply=None):
+        self.before, self.instead_of_reply, self.word = before, instead_of_reply, f"\r\n{word}\r\n".encode()
+
+    def forward(self, conn, is_reply, data):
+        if not is_reply and self.word and self.word in data:
+            self.word, self.waiting = None, self.instead_of_reply and conn
+            if self.before:
+                self.before()
+        elif is_reply and conn is self.waiting and b"*" in data:
+            self.waiting = None
+            self.instead_of_reply()
+            return b""
+        return data
+
+    def disconnect(self):
+        self.refuses = True
+        self.cut()
+
+
 def socket_name(port, peer_port):
     """Return what /proc calls the socket on loopback between these ports, or None. See sock_diag(7): to read all of
     /proc/net/tcp takes longer than a node waits for its hello when other tests have left thousands of sockets."""
