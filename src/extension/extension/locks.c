@@ -160,7 +160,7 @@ static int lock_shared(struct file *f)
     /* The check would restart the busy timeout of a retry. */
     int rc = f->expects_retry && is_about_to_write(f) ? SQLITE_OK : pragmas_check_inherited(f);
 
-    f->was_autocommit |= f->host->api->get_autocommit(*f->db) != 0;
+    f->was_autocommit |= f->belief != BELIEF_OPEN && f->host->api->get_autocommit(*f->db);
     interrupt_begin(f);
     if (rc == SQLITE_OK && f->view.epoch == 0)
         rc = commands_attached(f->host, *f->db);
