@@ -252,6 +252,19 @@ def laravel_misses_no_rollback_without_the_class(app):
         r"DB::beginTransaction(); try {\1 DB::commit(); } catch (Throwable $e) { DB::rollBack(); throw $e; }", block)))
 
 
+def laravel_reports_an_unknown_outcome_in_fetch_all(app):
+    """DB::select repeats its statement if the message of an error suggests a lost connection."""
+    returning = edited(app, lambda block: re.sub(
+        r"(?s)DB::transaction.*?}\);",
+        "DB::select('INSERT INTO orders(number, item) VALUES (0, ?) RETURNING id', [$item]);", block))
+    with relayed(returning, HOLDFAST_SQLITE_TIMEOUT=3000) as (relay, order):
+        relay.arm("COMMIT", instead_of_reply=relay.disconnect)
+        expect(order("in doubt"), "unknown.*I/O error")
+        relay.refuses = False
+        expect(order("a"), "ok")
+    assert query("SELECT item FROM orders ORDER BY id") == [[b"first"], [b"in doubt"], [b"a"]]
+
+
 def with_one_connection(block):
     return (block.replace("class Shop {", "class Shop { static Connection db;")
             .replace("try (Connection db = connect()) {", "if (db == null) db = connect(); try {")

@@ -8,7 +8,6 @@
 #include <dlfcn.h>
 #include <stdlib.h>
 
-#define PHP_NOTICES_ROLLBACK     80400u
 #define PHP_REPORTS_FAILED_FETCH 80500u
 #define PYTHON_HAS_AUTOCOMMIT    0x030c0000ul
 
@@ -26,13 +25,18 @@ static sqlite3_stmt *find_statement(const struct file *f, const char *verb, bool
     return s;
 }
 
-static bool has_pdo_before(unsigned release)
+/* `out` points to a pointer to a function. */
+static bool find_function(const char *name, void *out)
 {
-    void *symbol = dlsym(RTLD_DEFAULT, "php_version_id"); /* since PHP 8.3 */
-    unsigned (*version)(void);
+    void *symbol = dlsym(RTLD_DEFAULT, name);
 
-    memcpy((void *)&version, (const void *)&symbol, sizeof version);
-    return dlsym(RTLD_DEFAULT, "php_pdo_register_driver") != NULL && (version == NULL || version() < release);
+    memcpy(out, (const void *)&symbol, sizeof symbol);
+    return symbol != NULL;
+}
+
+static bool has_pdo(void)
+{
+    return dlsym(RTLD_DEFAULT, "php_pdo_register_driver") != NULL;
 }
 
 static bool has_java(void)
@@ -58,8 +62,8 @@ static enum belief guess_belief(const struct file *f)
 
     if ((has_java() && (sql == NULL || strcmp(sql, "commit;") == 0)) || is_python_without_autocommit(f))
         return BELIEF_OPEN;
-    return has_pdo_before(PHP_NOTICES_ROLLBACK) && (sql == NULL || strcmp(sql, "COMMIT") == 0) ? BELIEF_NESTED
-                                                                                               : BELIEF_UNKNOWN;
+    /* PDO notices the rollback from PHP 8.4 on, but Laravel counts its transactions itself. */
+    return has_pdo() && (sql == NULL || strcmp(sql, "COMMIT") == 0) ? BELIEF_NESTED : BELIEF_UNKNOWN;
 }
 
 /* ---- the driver's ROLLBACK succeeds -------------------------------------------------------------------- */
@@ -112,10 +116,25 @@ static void note_rollback(struct file *f)
 
 /* ---- errors that a driver does not report -------------------------------------------------------------- */
 
-static void note_missed(struct file *f)
+/* Before PHP 8.5, PDO's fetchAll takes an error for the end of the rows, and a request that only reads would never
+ * learn of it. The exception takes effect when that function returns, like one from an SQL function written in PHP.
+ * The message is SQLite's, because Laravel repeats a statement whose error mentions a lost connection. */
+static void throw_in_fetch_all(const struct file *f, int code)
 {
-    if (f->missed == NULL)
-        f->missed = strdup(f->error);
+    unsigned (*version)(void); /* since PHP 8.3 */
+    const char *(*running)(void);
+    void *(*pdo_exception)(void);
+    void *(*thread_state)(void); /* returns NULL in a thread that does not run PHP */
+    void *(*php_throw)(void *type, const char *message, intptr_t code);
+    const char *name;
+
+    if (!find_function("php_pdo_get_exception", (void *)&pdo_exception) ||
+        (find_function("tsrm_get_ls_cache", (void *)&thread_state) && thread_state() == NULL) ||
+        (find_function("php_version_id", (void *)&version) && version() >= PHP_REPORTS_FAILED_FETCH))
+        return;
+    name = find_function("get_active_function_name", (void *)&running) ? running() : NULL;
+    if (name != NULL && strcmp(name, "fetchAll") == 0 && find_function("zend_throw_exception", (void *)&php_throw))
+        (void)php_throw(pdo_exception(), f->host->api->errstr(code), code);
 }
 
 static int on_probe(unsigned event, void *data, void *statement, void *text)
@@ -140,8 +159,8 @@ static bool is_in_reset(const struct file *f)
 
 void drivers_note_failed_commit(struct file *f)
 {
-    if (foresight_is_returning(f) && is_in_reset(f))
-        note_missed(f);
+    if (f->missed == NULL && foresight_is_returning(f) && is_in_reset(f))
+        f->missed = strdup(f->error);
 }
 
 /* ---- a failed statement leaves its transaction open ---------------------------------------------------- */
@@ -159,8 +178,6 @@ int drivers_fail_read(struct file *f, int rc)
     bool is_writing = f->db != NULL && file_running_write(f) != NULL;
 
     f->has_failed_read = true;
-    if (!is_writing && has_pdo_before(PHP_REPORTS_FAILED_FETCH)) /* fetchAll returns the rows so far */
-        note_missed(f);
     if (drivers_keep_transaction(f, rc) == rc)
         return rc;
     if (!is_writing)
@@ -192,6 +209,7 @@ void drivers_note_failure(struct file *f, int code)
     if (find_statement(f, "COMMIT", true) != NULL || find_statement(f, "END", true) != NULL ||
         (begin != NULL && strncmp(f->host->api->sql(begin), "begin ", 6) == 0 && has_java()))
         note_rollback(f);
+    throw_in_fetch_all(f, code);
 }
 
 static int refuse(struct file *f, int code)
