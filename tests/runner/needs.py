@@ -62,12 +62,15 @@ NEEDS = {
     "containers": Need("python3-yaml socat"),
     "tutorial": Need("python3-confluent-kafka"),
     "django": Need("python3-django"),
+    "sqlalchemy": Need("python3-sqlalchemy"),
     "django-recipe": Need("python3-django-redis python3-celery gunicorn"),
     "sqlite-drivers": Need("python3-alembic ruby-activerecord ruby-railties ruby-sqlite3 rake php-cli php-sqlite3 "
                            "php-laravel-framework default-jdk-headless libxerial-sqlite-jdbc-java golang-go "
                            "golang-github-mattn-go-sqlite3-dev"),
     "better-sqlite3": Need("nodejs npm g++ make", "get_better_sqlite3", 60, 55),
     "node": conda("node", "nodejs=26", CURRENT_NODE="bin/node"),
+    "php": conda("php", "php=8.5", CURRENT_PHP="bin/php"),
+    "python": conda("python", "python=3.13 django=6.0 sqlalchemy=2.1", CURRENT_PYTHON="bin/python"),
     "better-sqlite3-13": npm("tests/clients/extension/node-current", "--ignore-scripts"),
     "applications": Need("php-cli php-fpm php-intl php-mbstring php-sqlite3 php-xml libfcgi-bin", "get_applications",
                          10, 3, (("APPLICATIONS", "build-applications"),)),
