@@ -116,18 +116,9 @@ UNPREVENTABLE = set().union(
     cases("go_mattn node_builtin", "returning_one", f"{UNFORESEEN} outage_after_commit", "the next write is refused"),
     cases("jdbc_pooled node_better_12 node_better_13 node_drizzle node_builtin",
           "returning_run", f"{UNFORESEEN} outage_after_commit", "the next write is refused"),
-    # The program has received SQLITE_FULL and continues, although SQLite has rolled back, as it does for a local file.
-    # The library sees the same statements as from a program that knows this. It could avoid the case only by delaying
-    # that error until the commit.
-    cases("python_debian_legacy python_current_legacy python_debian_sqlalchemy python_current_sqlalchemy",
-          "past_the_error", "far_beyond_size_limit", "lost"),
-    cases("python_debian_isolation_none python_current_autocommit_true php_debian_pdo php_current_pdo "
-          "php_debian_laravel php_current_laravel ruby_sqlite3 go_mattn node_better_12 node_better_13 node_builtin",
-          "past_the_error", "far_beyond_size_limit", "stored after an error"),
     # The library recognizes autocommit=False because such a connection never reads outside a transaction.
     cases("python_current_autocommit_switched", "without_rollback", f"{UNFORESEEN} outage_after_commit size_limit",
           "a later transaction is misreported"),
-    cases("python_current_autocommit_switched", "past_the_error", "far_beyond_size_limit", "stored after an error"),
 )
 
 
@@ -224,7 +215,7 @@ def size_limit(s):
 
 
 def far_beyond_size_limit(s):
-    """Even in a transaction, the statement itself fails, and SQLite rolls back."""
+    """Even in a transaction, the statement itself fails."""
     return s.insert(pad="zeroblob(20000000)")
 
 

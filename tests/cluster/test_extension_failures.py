@@ -56,9 +56,12 @@ def test_a_full_database_may_grow_in_a_transaction_that_frees_more(s, db):
     s.write(fill(100))
     s.node.call("SQL.DATABASE", "ALTER", s.name, "MAXBYTES", "50kb")
     db.script(f"BEGIN; {fill(20)}; DELETE FROM t WHERE id < 60; COMMIT")
+    huge = "INSERT INTO t(pad) VALUES (zeroblob(30000000))"
     db.execute("BEGIN")
-    assert failure(db, "INSERT INTO t(pad) VALUES (zeroblob(20000000))") == "SQLITE_FULL"
+    assert failure(db, huge) == "SQLITE_ABORT" and "size limit" in db.value("PRAGMA holdfast_error")
+    assert failure(db, "DELETE FROM t") == "SQLITE_READONLY"
     db.execute("ROLLBACK")
+    assert failure(db, huge) == "SQLITE_FULL"
     assert s.value("SELECT count(*) FROM t") == 62
 
 

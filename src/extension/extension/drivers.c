@@ -190,13 +190,10 @@ int drivers_fail_read(struct file *f, int rc)
     return rc;
 }
 
-/* SQLite does not report that a statement has reached max_page_count, but rolls back while that is running. */
 void drivers_end_transaction(struct file *f)
 {
     if (f->is_query_only)
         f->is_query_only = !pragmas_compile(f, "PRAGMA query_only = 0");
-    if (f->pages_limit != 0 && f->stage == WRITE_OPEN && f->is_explicit && file_running_write(f) != NULL)
-        note_rollback(f);
 }
 
 /* ---- the writes that a driver would misreport ---------------------------------------------------------- */
@@ -205,8 +202,10 @@ void drivers_end_transaction(struct file *f)
 void drivers_note_failure(struct file *f, int code)
 {
     sqlite3_stmt *begin = (code & 0xff) == SQLITE_IOERR ? find_statement(f, "BEGIN", true) : NULL;
+    bool ends_write =
+        code == SQLITE_INTERRUPT && !f->host->api->get_autocommit(*f->db) && file_running_write(f) != NULL;
 
-    if (find_statement(f, "COMMIT", true) != NULL || find_statement(f, "END", true) != NULL ||
+    if (ends_write || find_statement(f, "COMMIT", true) != NULL || find_statement(f, "END", true) != NULL ||
         (begin != NULL && strncmp(f->host->api->sql(begin), "begin ", 6) == 0 && has_java()))
         note_rollback(f);
     throw_in_fetch_all(f, code);
@@ -235,7 +234,6 @@ int drivers_check_write(struct file *f)
 {
     bool is_alone = f->host->api->get_autocommit(*f->db) && find_statement(f, "BEGIN", true) == NULL;
 
-    f->is_explicit = !is_alone;
     if (f->missed != NULL)
         return report_missed(f);
     return f->belief == (is_alone ? BELIEF_OPEN : BELIEF_NESTED) ? refuse(f, SQLITE_ABORT) : SQLITE_OK;

@@ -165,6 +165,9 @@ static int database_write(sqlite3_file *handle, const void *page, int amount, sq
         return rc;
     if (amount != PAGE_STRIDE || offset % PAGE_STRIDE != 0)
         return file_fail(f, SQLITE_IOERR_WRITE, "the transaction had no effect: the page size must be %u", PAGE_STRIDE);
+    rc = foresight_check_size(f, number);
+    if (rc != SQLITE_OK)
+        return rc;
     if (number > f->n_pages)
         f->n_pages = number;
     return file_check_draft(f, draft_write(&f->draft, number, page));

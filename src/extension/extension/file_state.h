@@ -74,7 +74,6 @@ struct file {
     bool has_failed_read; /* since the reserved lock */
     bool is_query_only;   /* the library has set that pragma */
     bool is_rolling_back; /* SQLite has read the journal since it last wrote to it */
-    bool is_explicit;     /* the write transaction began with BEGIN */
     bool was_autocommit;  /* the connection has used the file outside such a transaction */
     enum belief belief;
     char *missed;                          /* a failure that the driver may not have reported; the next write does */
@@ -156,6 +155,8 @@ bool commit_writes_another_file(const struct file *f, bool counts_locks);
 bool foresight_is_returning(const struct file *f);
 /* At the reserved lock. */
 void foresight_limit_size(struct file *f);
+/* When SQLite writes a page that does not fit its cache. Returns the code for SQLite. */
+int foresight_check_size(struct file *f, uint32_t number);
 /* For PRAGMA max_page_count. */
 void foresight_note_own_limit(struct file *f, const char *value);
 /* Before a page is read or written. Returns the code for SQLite. */
@@ -166,7 +167,6 @@ int foresight_check_writer(struct file *f);
 /* These return the code for SQLite, given the result of a lock or of a failed read. */
 int drivers_keep_transaction(const struct file *f, int rc);
 int drivers_fail_read(struct file *f, int rc);
-/* Before SQLite's lock is lowered. */
 void drivers_end_transaction(struct file *f);
 /* After a failure, the checks refuse the writes whose outcome the driver would misreport. */
 void drivers_note_failure(struct file *f, int code);

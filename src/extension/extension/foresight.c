@@ -22,8 +22,9 @@ bool foresight_is_returning(const struct file *f)
 
 /* ---- space --------------------------------------------------------------------------------------------- */
 
-/* SQLite allocates pages without telling the VFS, so only its own limit can fail the statement. A deletion may exceed
- * the lower limit of the server, and so may a transaction that can still delete. */
+/* SQLite allocates pages without telling the VFS, so only its own limit can fail a small statement. A deletion may
+ * exceed the lower limit of the server. After BEGIN, SQLite would roll back at its limit, and a program that catches
+ * the error would commit the rest of the transaction alone. */
 void foresight_limit_size(struct file *f)
 {
     struct hf_wire_room room = hf_wire_room(f->wire);
@@ -33,8 +34,8 @@ void foresight_limit_size(struct file *f)
 
     if (s == NULL) /* without an outer statement, the end of the pragma would end SQLite's transaction */
         return;
-    limit = is_returning(f, s) && !file_has_verb(f, s, "DELETE") ? room.pages_max : room.pages_cap;
-    limit = limit < own ? limit : 0;
+    limit = file_has_verb(f, s, "DELETE") ? room.pages_cap : room.pages_max;
+    limit = limit < own && is_returning(f, s) ? limit : 0;
     if (limit == f->pages_limit)
         return;
     /* The first pragma opens the tree for reading. The second may load the schema, which would otherwise close it. */
@@ -45,6 +46,20 @@ void foresight_limit_size(struct file *f)
         f->pages_limit = limit;
     f->is_limiting = false;
     f->host->api->free(sql);
+}
+
+/* A statement outside a transaction is left to its commit, whose error names the limit. */
+int foresight_check_size(struct file *f, uint32_t number)
+{
+    uint32_t cap = hf_wire_room(f->wire).pages_cap;
+
+    if (cap == 0 || number <= cap || number <= snapshot_pages(f) || f->stage != WRITE_OPEN || f->is_rolling_back ||
+        f->host->api->get_autocommit(*f->db) || file_running_write(f) == NULL)
+        return SQLITE_OK;
+    return drivers_fail_read(f, file_fail(f, FILE_ABORTED,
+                                          "the transaction had no effect: a size limit or a full disk keeps the "
+                                          "database from growing to %u pages",
+                                          number));
 }
 
 void foresight_note_own_limit(struct file *f, const char *value)
