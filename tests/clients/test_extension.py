@@ -388,7 +388,7 @@ def rails_threads_take_turns_and_survive_a_timeout(app):
 def go_context_ends_a_wait_in_an_outage(app):
     app.run(app.framework.build.replace("main.go", "-o canceled main.go cancel.go"))
     for word, line, n_rows in ("LOCK", "false context canceled", 0), ("COMMIT", "true disk I/O error", 1):
-        with Tripwire() as relay:
+        with Tripwire(cluster().followers()[0].port) as relay:
             relay.arm(word, instead_of_reply=lambda: (relay.disconnect(), (app.dir / "cancel").touch()))
             output = subprocess.check_output("./canceled", timeout=PATIENCE, **app.options(
                 relay, HOLDFAST_SQLITE_NODES="given", HOLDFAST_SQLITE_TIMEOUT=3600000))

@@ -154,7 +154,9 @@ def test_each_request_of_the_page_has_its_own_tenant():
         node.call("ACL", "SETUSER", "ann", "+hf.tenant|use")
         assert run_in(ann, "a", "KEYS *") == [["a"]]
         node.call("ACL", "SETUSER", "ann", "-hf.tenant|use")
-        assert code_of(run_in, ann, "a", "FLUSHALL") == 401
+        # The session ends one turn of the loop after that reply, but no command may run meanwhile.
+        wait_for("the session to end", lambda: code_of(run_in, ann, "a", "FLUSHALL") == 401)
+        assert run_in(page, "a", "DBSIZE") == [1]
         with_state = {line: Page(node).login() for line in ("SELECT 1", "MULTI", "WATCH k")}
         for line, other in with_state.items():
             assert run_in(other, "a", line) == [run_in(page, "a", "SELECT 0")[0]]

@@ -51,7 +51,7 @@ static bool stops_holder(const struct file *f)
 uint32_t locks_ask_busy_handler(void *data)
 {
     struct file *f = data;
-    bool continues;
+    bool continues = true;
 
     do {
         sleeps.skip_before_us = client_now_us() + RETRY_US;

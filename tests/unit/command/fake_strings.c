@@ -36,8 +36,10 @@ void hf_store_write_string(struct hf_store *s, struct hf_slice key, uint64_t ver
     HF_ASSERT(row.type == HF_TYPE_STRING);
     while (value.len < at + bytes.len)
         hf_buf_put_u8(&value, 0);
-    if (bytes.len != 0)
+    if (bytes.len != 0) {
+        HF_ASSERT(value.data != NULL);
         memcpy(value.data + at, bytes.ptr, bytes.len);
+    }
     row.version = version;
     row.value = hf_buf_slice(&value);
     hf_store_put(s, key, &row);
