@@ -15,11 +15,12 @@ from harness import HOLDFASTD, Skip, wait_for
 from tool_runs import succeed
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-RELEASES = {3: "0462b04", 4: "6cce441", 5: "48baf259", 6: "399fc5e0", 7: "e62bbdfe"}  # by feature level: 0.1.0 to 0.5.0
+# By feature level: 0.1.0 to 0.6.0.
+RELEASES = {3: "0462b04", 4: "6cce441", 5: "48baf259", 6: "399fc5e0", 7: "e62bbdfe", 8: "cc515d99"}
 if os.environ.get("HOLDFAST_LONG"):
     RELEASES = {1: "675e5cabe0c956003f9245476c8d7dffc6a922dc", 2: "d72157b", **RELEASES}
 LAST_LEVEL = max(RELEASES)
-NEW_LEVEL = 8
+NEW_LEVEL = 9
 HELD_LEVEL = 7  # an upgrade rises to it without a command
 # Scripts can observe the address of Lua's memory, which AddressSanitizer moves (src/machine/script/memory.c).
 # Nodes with different addresses refuse each other, so every cluster of mixed releases needs this.

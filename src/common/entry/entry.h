@@ -62,7 +62,7 @@ void hf_log_entry_unref(struct hf_log_entry *e); /* NULL allowed */
  * before applying an entry, a configuration or a state whose level is above its own.
  *
  * Each feature has a constant with the lowest level at which it may be used. Everything that the log, the state or the
- * messages between nodes did not have at level 7 belongs to level 8, until a release ships with that level. This
+ * messages between nodes did not have at level 8 belongs to level 9, until a release ships with that level. This
  * includes corrected results and changed defaults of anything that runs in an entry, such as a read called by a
  * script. */
 enum hf_level {
@@ -132,7 +132,10 @@ enum hf_level {
     HF_LEVEL_WORK = 8,         /* a request has a budget of work; corrected counts of work, and faster algorithms */
     HF_LEVEL_SHARES = 8,       /* tenants have shares of expiry and of the disk; offsets count towards their size */
     HF_LEVEL_MARKS = 8,        /* entries record the forwarded calls of their commands; fences */
-    HF_LEVEL_MAX = 8           /* what this release supports */
+    HF_LEVEL_ONE_PASSWORD = 9, /* `default` has only the passwords in the state; users record their ACL file */
+    HF_LEVEL_PREFIXES = 9,     /* a key pattern reaches tables and topics only if it spells out their prefix */
+    HF_LEVEL_TIER_KEY = 9,     /* the objects of the tier are encrypted with the key of the archive */
+    HF_LEVEL_MAX = 9           /* what this release supports */
 };
 
 /* Membership requests, which come from operators' commands and joining nodes and are forwarded between nodes. The

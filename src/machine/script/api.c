@@ -273,6 +273,8 @@ const struct hf_command *script_resolve(const struct hf_args *words, uint32_t le
         return NULL;
     if (level <= HF_LEVEL_AUTOMATIC && is_new_in(words, "0.6.0")) /* members of 0.5.0 must get the same error (R804) */
         return NULL;
+    if (level < HF_LEVEL_ONE_PASSWORD && is_new_in(words, "0.7.0"))
+        return NULL;
     for (size_t i = 0; is_legacy && i < sizeof added / sizeof added[0]; i++)
         if (hf_slice_is(words->at[0], added[i]))
             return NULL;

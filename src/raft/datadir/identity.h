@@ -15,7 +15,7 @@
 #include <stdint.h>
 
 /* Lower versions are read too, and are written as long as they suffice, so that a downgrade remains possible. */
-#define HF_IDENTITY_VERSION  8
+#define HF_IDENTITY_VERSION  9
 #define HF_MEMBERS_MAX       16
 #define HF_MEMBER_NAME_BYTES 64u
 
