@@ -409,13 +409,6 @@ groups:
         annotations:
           summary: Any host that reaches the peer port of {{ $labels.instance }} can join the cluster
           description: Set up certificates or a secret between the nodes, see docs/operate/tls.md.
-      - alert: HoldfastClientPortsOpen
-        expr: holdfast_client_ports_open == 1
-        for: 15m
-        labels: {severity: warning}
-        annotations:
-          summary: Other machines can connect to {{ $labels.instance }} without a password
-          description: Set a password, see docs/operate/security.md. `holdfast status` shows the user and the ports.
       - alert: HoldfastBackupsStopped
         # Of a cluster that once had some: a node forgets it when it starts. For daily backups take 2 days.
         expr: |

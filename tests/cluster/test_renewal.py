@@ -117,29 +117,6 @@ def test_status_shows_why_links_are_refused():
         wait_for("the side that accepts", lambda: "no link from 127.0.0.1: " in refusals()[2])
 
 
-def test_open_client_ports_are_reported():
-    with machines("10.0.0.1") as shell:
-        def wait_warning(text):
-            wait_for(f"the warning {text!r}",
-                     lambda: ("without a password" in shell.run("holdfast status")) == bool(text))
-            assert text in (said := shell.run("holdfast status; echo $?")) and said.endswith("\n0"), said
-            assert f"\nholdfast_client_ports_open {int(bool(text))}" in shell.run(
-                r"(exec 3<>/dev/tcp/10.0.0.1/8379; printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3; cat <&3)")
-
-        assert "without a password" not in shell.run(
-            "ssh 10.0.0.1 'until holdfast status; do sleep 0.05; done'")  # on loopback
-        shell.run(pasted(shell.run("holdfast setup 10.0.0.1 --no-password --kafka-port 9092 --sql-port 8080")))
-        wait_warning("user default without a password, at 10.0.0.1:7379, 10.0.0.1:9092, 10.0.0.1:8080")
-        assert "client ports are open" in shell.run("ssh 10.0.0.1 cat /var/lib/log")
-        wait_for("a password", lambda: shell.run("holdfast cli CONFIG SET cluster-requirepass secret") == "OK")
-        shell.run("export HOLDFAST_PASSWORD=secret")
-        wait_warning("")
-        assert shell.run("holdfast cli ACL SETUSER guest on nopass") == "OK"
-        wait_warning("user guest")
-        assert shell.run("holdfast cli ACL SETUSER guest off") == "OK"
-        wait_warning("")
-
-
 def installed(shell, name="node.crt"):
     return shell.run(f"sha256sum machines/10.0.0.*/etc/holdfast/{name} | cut -c 1-64").split()
 

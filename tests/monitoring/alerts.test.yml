@@ -32,7 +32,6 @@ tests:
       - {series: 'holdfast_clock_ahead_ms{instance="a"}', values: -20x200}
       - {series: 'holdfast_log_lines_lost_total{instance="a"}', values: 3x200}
       - {series: 'holdfast_peer_port_open{instance="a"}', values: 0x200}
-      - {series: 'holdfast_client_ports_open{instance="a"}', values: 0x200}
       - {series: 'holdfast_tls_certificate_refusals_total{instance="a"}', values: 0x10 1x190}
       - {series: 'holdfast_snapshot_copies_failed_total{instance="a"}', values: 1x200}
       - {series: 'holdfast_start_time_seconds{instance="c"}', values: 100x50 3100x150}
@@ -262,7 +261,6 @@ tests:
       - {series: 'holdfast_log_lines_lost_total{instance="a"}', values: 0+1x60}
       - {series: 'holdfast_audit_lines_lost_total{instance="b"}', values: 0+1x60}
       - {series: 'holdfast_peer_port_open{instance="a"}', values: 1x60}
-      - {series: 'holdfast_client_ports_open{instance="a"}', values: 1x60}
       - {series: 'holdfast_tls_certificate_refusals_total{instance="a"}', values: 0+1x60}
       - {series: 'holdfast_space_reserve_reached{instance="a"}', values: 1x60}
       - {series: 'holdfast_space_limit_bytes{instance="a", setting="sql-max-bytes"}', values: 100x60}
@@ -297,7 +295,6 @@ tests:
           - {labels: '{alertname="HoldfastClockWrong"}', value: 1}
           - {labels: '{alertname="HoldfastLogLinesLost"}', value: 2}
           - {labels: '{alertname="HoldfastPeerPortOpen"}', value: 1}
-          - {labels: '{alertname="HoldfastClientPortsOpen"}', value: 1}
           - {labels: '{alertname="HoldfastCertificateRefused"}', value: 1}
           - {labels: '{alertname="HoldfastZoneCritical"}', value: 1}
           - {labels: '{alertname="HoldfastLeaderMisplaced"}', value: 1}

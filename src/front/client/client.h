@@ -56,6 +56,8 @@ struct hf_clients_config {
     struct hf_reply_pool *reply_pool; /* is told their total; may be NULL */
     bool is_held;                     /* clients may connect, but fronts must not run their commands yet */
     bool is_unconfirmed;              /* no leader has reported yet whether clients need a password */
+    bool is_protected;                /* protected-mode */
+    bool admits_others;               /* a port accepts other machines without a password, unless there are tenants */
     bool is_certificate_login;        /* the common name of a client's certificate logs it in as that user */
     const char *refusal;              /* static error text for all commands except INFO and similar ones; NULL = none */
     struct hf_rights *rights;         /* borrowed. NULL: the only user is `default`, which may do everything */
@@ -146,6 +148,10 @@ bool hf_clients_has_hung_up(struct hf_stream *s);
 
 /* Reports whether a new connection has to authenticate. */
 bool hf_clients_need_login(const struct hf_clients *clients);
+/* Reports whether a client with this address is subject to protected mode. */
+bool hf_clients_is_remote(const char *address);
+/* Reports whether `default` has no password although there are tenants, so that protected mode cannot be disabled. */
+bool hf_clients_guard_root(const struct hf_clients *clients);
 bool hf_clients_has_user(const struct hf_clients *clients, struct hf_slice name);
 
 /* ACL LOG, newest entry first. cb returns false to stop. */
@@ -237,6 +243,7 @@ enum hf_login_query { HF_QUERY_NEWS, HF_QUERY_SOURCE_PROGRESS, HF_QUERY_OWN_PROG
 struct hf_login {
     struct hf_rights_user *user;             /* held; NULL if hf_clients_config.rights is */
     bool must_have_password;                 /* set by the front: users without a password may not log in */
+    bool is_remote, has_certificate;         /* a front that knows more than the stream sets them, and then resets */
     void (*on_admitted)(struct hf_login *l); /* set by the front; see hf_login_admit */
     /* Set by the front, which must only schedule the closing. Unless client->killed is set, the connection was on
      * trial, and may be sent HF_CLIENTS_FULL. */
@@ -280,6 +287,8 @@ struct hf_login {
     } news;                        /* the queries for the next command */
     uint64_t anonymous_since_ms;   /* 0 = the client did not need to authenticate at the last check */
     bool is_implicit;              /* `default` needed no password at the last login or reset */
+    bool is_proven;                /* the user is logged in by a password that it requires, or by its certificate */
+    bool has_named_tenant;         /* in a login, so it cannot become `default` without a password */
     bool is_certificate_open;      /* the certificate names no user known here, but the leader may know one */
 };
 
@@ -310,12 +319,16 @@ uint32_t hf_login_count_realm(const struct hf_login *l);
 /* With must_have_password: reports whether the client is logged in as a user that has none. */
 bool hf_login_lacks_password(const struct hf_login *l);
 
+/* Returns the static error of protected mode, or NULL if that does not refuse this connection. */
+const char *hf_login_protection(const struct hf_login *l);
 static inline bool hf_login_is_needed(const struct hf_login *l)
 {
-    return !l->client->authenticated && hf_clients_need_login(l->clients);
+    if (!l->client->authenticated && (l->has_named_tenant || hf_clients_need_login(l->clients)))
+        return true;
+    return l->is_remote && !l->is_proven && hf_login_protection(l) != NULL;
 }
-/* Call about once a second; it also enforces the limits on connections. Reports whether the client has exceeded
- * HF_LOGIN_TIMEOUT_MS and must be closed. */
+/* Call about once a second; it also enforces the limits on connections. Reports whether the client must be closed,
+ * because it has exceeded HF_LOGIN_TIMEOUT_MS or protected mode has ended its login. */
 bool hf_login_is_overdue(struct hf_login *l, uint64_t now_ms);
 /* Reports whether the user has been changed or deleted since the last call. */
 bool hf_login_has_changed(struct hf_login *l);

@@ -121,6 +121,8 @@ void hf_login_open(struct hf_login *l, struct hf_clients *clients, struct hf_cli
     client->connected_ms = client->last_command_ms = clients->env->boot_ms(clients->env);
     hf_stream_name(s, true, client->addr, sizeof client->addr);
     hf_stream_name(s, false, client->laddr, sizeof client->laddr);
+    l->is_remote = hf_clients_is_remote(client->addr);
+    l->has_certificate = certificate != NULL;
     if (certificate != NULL) {
         client->certificate_name = certificate->common_name;
         client->is_certificate_login = clients->config.is_certificate_login;
@@ -142,6 +144,8 @@ bool hf_login_is_overdue(struct hf_login *l, uint64_t now_ms)
     client_check_place(l, now_ms);
     if (!hf_login_is_needed(l))
         l->anonymous_since_ms = 0;
+    else if (l->client->authenticated) /* it may have subscriptions, which need no further command */
+        return true;
     else if (l->anonymous_since_ms == 0)
         l->anonymous_since_ms = now_ms;
     if (l->anonymous_since_ms == 0 || now_ms - l->anonymous_since_ms < HF_LOGIN_TIMEOUT_MS)

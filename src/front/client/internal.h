@@ -5,6 +5,7 @@
  * account.c       the limit on the memory of all connections
  * secure.c        TLS of the ports
  * login.c         users, passwords and permission checks
+ * protect.c       protected mode, and the root beside tenants
  * news.c          whether this node has the current users
  * realm.c         the tenant of a connection
  * throttle.c      the rate limits of users and tenants
@@ -37,6 +38,12 @@ void client_move(struct hf_login *l, enum hf_login_place place);
  * true after choosing a query, or else leaves the verdict in is_in_doubt. */
 bool client_ask(struct hf_login *l, enum hf_login_query query);
 bool client_must_confirm(struct hf_login *l);
+
+/* protect.c. Returns the error if this connection may not be this user without a password, else NULL. */
+const char *client_protection(const struct hf_login *l, const struct hf_rights_user *user);
+bool client_names_tenant(const struct hf_clients *clients, struct hf_slice user_name);
+/* With admits_others: returns the error for a command that would create a tenant beside an open root, else NULL. */
+const char *client_first_tenant_denial(const struct hf_clients *clients, const struct hf_command *command);
 
 /* realm.c. The first returns the error if this connection cannot enter the user's realm now, else NULL. */
 const char *client_realm_denial(const struct hf_login *l, const struct hf_rights_user *user);

@@ -28,6 +28,7 @@
 #define ERR_STOPPED                                                                                                    \
     "LOADING This node has stopped following because its disk space is low, and may have missed a change of users or " \
     "passwords; the command was not executed"
+#define ERR_WAS_TENANT "NOPERM a connection that has named a tenant cannot become the user default without a password"
 #define ERR_IN_DOUBT                                                                                                   \
     "LOADING This node cannot verify the login: either it is wrong, or the node has not caught up with the users of "  \
     "its cluster; try again, or at another node"
@@ -72,13 +73,15 @@ static void login_by_certificate(struct hf_login *l)
     struct hf_rights_user *user;
 
     user = hf_rights_find(l->clients->config.rights, l->client->certificate_name);
+    l->has_named_tenant |= user != NULL && user->tenant != NULL;
+    l->client->authenticated &= !l->has_named_tenant;
     if (user == NULL || !hf_acl_user_is_on(user->acl))
         return;
     l->certificate_denial = client_realm_denial(l, user);
     if (l->certificate_denial != NULL)
         return;
     become(l, user);
-    l->client->authenticated = true;
+    l->client->authenticated = l->is_proven = true;
     l->is_certificate_open = false;
     if (hf_audit_wants(HF_AUDIT_LOGIN))
         hf_login_audit_attempt(l, l->client->user, true, true);
@@ -100,7 +103,9 @@ static struct hf_rights_user *first_user(const struct hf_login *l)
 void hf_login_reset(struct hf_login *l)
 {
     l->client->user = hf_slice_str("default");
-    l->client->authenticated = l->is_implicit = !hf_clients_need_login(l->clients);
+    l->is_implicit = !hf_clients_need_login(l->clients);
+    l->is_proven = false;
+    l->client->authenticated = l->is_implicit && !l->has_named_tenant && client_protection(l, NULL) == NULL;
     if (l->clients->config.rights == NULL)
         return;
     become(l, first_user(l));
@@ -122,12 +127,15 @@ bool hf_login_readmit(struct hf_login *l)
     return true;
 }
 
+static bool needs_password(const struct hf_clients *clients, const struct hf_rights_user *user)
+{
+    return user == NULL || hf_rights_is_default(user) ? hf_clients_need_login(clients)
+                                                      : hf_acl_user_needs_password(user->acl);
+}
+
 bool hf_login_lacks_password(const struct hf_login *l)
 {
-    if (!l->must_have_password || !l->client->authenticated)
-        return false;
-    return l->user == NULL || hf_rights_is_default(l->user) ? !hf_clients_need_login(l->clients)
-                                                            : !hf_acl_user_needs_password(l->user->acl);
+    return l->must_have_password && l->client->authenticated && !needs_password(l->clients, l->user);
 }
 
 /* The passwords of the settings are those of `default`, besides the ones that ACL SETUSER gave it. */
@@ -163,11 +171,23 @@ bool hf_clients_has_user(const struct hf_clients *clients, struct hf_slice name)
                                   : hf_slice_eq(name, hf_slice_str("default"));
 }
 
+/* Returns the error for a login whose password is right, but which this connection may not make. */
+static const char *find_denial(const struct hf_login *l, const struct hf_rights_user *user)
+{
+    const char *denial = client_realm_denial(l, user);
+
+    if (denial != NULL || needs_password(l->clients, user))
+        return denial;
+    return l->has_named_tenant && hf_rights_is_default(user) ? ERR_WAS_TENANT : client_protection(l, user);
+}
+
 static bool end_attempt(struct hf_login *l, struct hf_slice name, struct hf_rights_user *user, bool is_in)
 {
     const struct hf_clients *clients = l->clients;
+    bool names_tenant = client_names_tenant(clients, name);
 
-    l->denial = user != NULL ? client_realm_denial(l, user) : NULL;
+    l->has_named_tenant |= names_tenant;
+    l->denial = user != NULL ? find_denial(l, user) : NULL;
     if (l->is_in_doubt && (!is_in || l->denial != NULL))
         l->denial = ERR_IN_DOUBT;
     if (l->denial != NULL)
@@ -176,10 +196,14 @@ static bool end_attempt(struct hf_login *l, struct hf_slice name, struct hf_righ
         become(l, user);
     l->is_certificate_open = l->is_certificate_open && !is_in;
     l->client->authenticated = l->client->authenticated || is_in;
-    if (is_in)
+    if (is_in) {
         l->is_implicit = !hf_clients_need_login(clients);
-    else
+        l->is_proven = needs_password(clients, user);
+    } else {
         hf_refused_login(l, name);
+        if (names_tenant && hf_rights_is_default(l->user))
+            l->client->authenticated = l->is_proven = false;
+    }
     if (hf_audit_wants(HF_AUDIT_LOGIN))
         hf_login_audit_attempt(l, name, is_in || hf_clients_has_user(clients, name), is_in);
     return is_in;
@@ -404,6 +428,7 @@ bool hf_login_may_run(struct hf_login *l, const struct hf_command *command, cons
                       struct hf_reply *reply)
 {
     struct hf_acl_refusal refusal;
+    const char *denial;
 
     if (l->user != NULL && hf_rights_needs_level(l->clients->config.rights, command, args) &&
         hf_rights_allow(l->user, command, args, NULL)) {
@@ -415,12 +440,16 @@ bool hf_login_may_run(struct hf_login *l, const struct hf_command *command, cons
                         INQUIRY_BYTES_MAX);
         return false;
     }
-    if (l->user == NULL || (l->user->may_all && l->client->realm == 0) || l->allowed == args ||
-        hf_tenants_allow_user(l->user, l->client->realm, command, args, &refusal))
-        return true;
-    hf_acl_refuse(hf_rights_name(l->user), &refusal, reply);
-    hf_login_note_refusal(l, &refusal);
-    return false;
+    if (l->user != NULL && !(l->user->may_all && l->client->realm == 0) && l->allowed != args &&
+        !hf_tenants_allow_user(l->user, l->client->realm, command, args, &refusal)) {
+        hf_acl_refuse(hf_rights_name(l->user), &refusal, reply);
+        hf_login_note_refusal(l, &refusal);
+        return false;
+    }
+    denial = l->clients->config.admits_others ? client_first_tenant_denial(l->clients, command) : NULL;
+    if (denial != NULL)
+        hf_reply_error(reply, denial);
+    return denial == NULL;
 }
 
 bool hf_login_has_changed(struct hf_login *l)

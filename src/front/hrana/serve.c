@@ -23,7 +23,17 @@ static void refuse_closed(struct hf_hrana_conn *c)
 
 static void refuse_stranger(struct hf_hrana_conn *c)
 {
-    hf_hrana_conn_refuse(c, 401, "NOAUTH", "authentication required: set authToken to USER:PASSWORD");
+    const char *protection = c->own != NULL ? hf_login_protection(hf_net_session_login(c->own->net)) : NULL;
+    struct hf_slice message, code;
+
+    if (protection == NULL) {
+        hf_hrana_conn_refuse(c, 401, "NOAUTH", "authentication required: set authToken to USER:PASSWORD");
+        return;
+    }
+    message = hf_slice_str(protection);
+    code = hf_http_cut(&message, ' ');
+    hf_hrana_call_refuse(c->call, hf_slice_is(code, "LOADING") ? 503 : 403, code, message);
+    hf_hrana_conn_respond(c);
 }
 
 /* ---- SQL.RUN ----------------------------------------------------------------------------------------- */

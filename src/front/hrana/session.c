@@ -139,6 +139,7 @@ void hf_hrana_session_open(struct hf_hrana_conn *c, bool is_browser)
         .own_address = own_address,
         .program = "hrana",
         .must_have_password = is_browser,
+        .is_forwarded = c->call->http.is_forwarded,
         .serves_tenants = true,
         .is_consumed_at_once = true,
         .certificate = hf_tls_is_stream(c->stream) && !is_browser ? hf_tls_stream_certificate(c->stream) : NULL};

@@ -75,17 +75,21 @@ static bool lacks_login(const struct hf_kafka_call *call)
     return (call->api->flags & HF_KAFKA_BEFORE_LOGIN) == 0 && hf_login_is_needed(&call->session->login);
 }
 
+static void respond_with_error(struct hf_kafka_flight *f, int16_t error, struct hf_slice message)
+{
+    f->has_failed = true;
+    f->call.api->fail(&f->call, error, message);
+    answer(f);
+}
+
 static void fail(struct hf_kafka_flight *f, int16_t error, struct hf_slice message)
 {
     struct hf_kafka_call *call = &f->call;
 
-    if (call->api == NULL || lacks_login(call)) {
+    if (call->api == NULL || lacks_login(call))
         hang_up(f);
-        return;
-    }
-    f->has_failed = true;
-    call->api->fail(call, error, message);
-    answer(f);
+    else
+        respond_with_error(f, error, message);
 }
 
 void hf_kafka_fail(struct hf_kafka_call *call, int16_t error, const char *message)
@@ -546,10 +550,26 @@ static bool may_enter(struct hf_kafka_call *call)
     return (login->has_entered || hf_login_enter(login, NULL) == NULL) && hf_kafka_bind(call);
 }
 
+/* Kafka closes the connection. A client that protected mode refuses has no password to try, so it first gets an error
+ * that it reports. Not every response has room for the text, so the log has it too. */
+static void refuse_stranger(struct hf_kafka_call *call)
+{
+    struct hf_kafka_flight *f = hf_kafka_flight_of(call);
+    const char *protection = hf_login_protection(&call->session->login);
+
+    if (protection == NULL || call->session->clients->config.is_unconfirmed) {
+        refuse(f, "it has not authenticated with SASL", call->api->key, call->version);
+        return;
+    }
+    hf_kafka_conn_complain(f->conn, protection, call->api->key, call->version);
+    call->closes = true;
+    respond_with_error(f, call->api->errors.denied, hf_slice_str(protection));
+}
+
 static void start_if_logged_in(struct hf_kafka_call *call)
 {
     if (lacks_login(call))
-        refuse(hf_kafka_flight_of(call), "it has not authenticated with SASL", call->api->key, call->version);
+        refuse_stranger(call);
     else if (!(call->api->flags & HF_KAFKA_BEFORE_LOGIN) && !may_enter(call))
         hang_up(hf_kafka_flight_of(call));
     else if (call->session->realm != 0 && !(call->api->flags & HF_KAFKA_TENANT))

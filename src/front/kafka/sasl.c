@@ -76,6 +76,7 @@ static void refuse(struct hf_kafka_call *call, const char *message)
 static void conclude(struct hf_kafka_call *call, bool is_in, struct hf_slice token)
 {
     struct hf_kafka_session *session = call->session;
+    const char *denial = session->login.denial;
 
     session->sasl->state = IS_DONE;
     session->on_token = NULL;
@@ -88,8 +89,10 @@ static void conclude(struct hf_kafka_call *call, bool is_in, struct hf_slice tok
         call->closes = true;
     if (is_in)
         send_token(call, token);
-    else if (session->login.is_in_doubt)
+    else if (session->login.is_in_doubt || (denial != NULL && hf_has_prefix_str(hf_slice_str(denial), "LOADING ")))
         hf_kafka_fail(call, HF_KAFKA_REQUEST_TIMED_OUT, NULL);
+    else if (denial != NULL)
+        refuse(call, denial);
     else if (session->sasl->mechanism == PLAIN)
         refuse(call, "Authentication failed: the user name or password is wrong, or the user is disabled.");
     else

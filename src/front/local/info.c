@@ -438,8 +438,6 @@ static void put_raft_fields(struct info *info, bool with_digest)
     hf_buf_printf(&info->text, "%s", st->refusals);
     if (hf_drill_is_on())
         put_text(info, "raft_drill", "1");
-    if (*st->open_ports)
-        put_text(info, "raft_open_ports", st->open_ports);
     if (with_digest) {
         hf_digest_text(hf_store_meta(info->cx->store), digest);
         put_text(info, "raft_digest", digest);

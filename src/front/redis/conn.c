@@ -26,6 +26,7 @@
 #include "command/local_ops.h"
 #include "command/metrics.h"
 #include "resp/resp.h"
+#include "value/read.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -213,25 +214,41 @@ static bool take_mute(struct hf_client *client)
     return false;
 }
 
+/* The connection ends, so that the client's next commands do not run as its former user. */
+static enum hf_outcome deny(struct hf_net_conn *c, const char *error, struct hf_reply *reply)
+{
+    hf_reply_free(reply);
+    hf_reply_error(reply, error);
+    c->client.close_after_reply = true;
+    return hf_has_prefix_str(hf_slice_str(error), "LOADING ") ? HF_OUTCOME_NO_LEADER : HF_OUTCOME_DENIED;
+}
+
+/* For a command that needs a login, which the connection lacks. */
+static enum hf_outcome refuse_stranger(struct hf_net_conn *c, struct hf_reply *reply)
+{
+    const char *protection = hf_login_protection(&c->login);
+
+    if (protection != NULL)
+        return deny(c, protection, reply);
+    hf_reply_error(reply, "NOAUTH Authentication required.");
+    return HF_OUTCOME_NEEDS_LOGIN;
+}
+
 /* After a command that may log the client in. */
 static enum hf_outcome check_login(struct hf_net_conn *c, struct hf_reply *reply)
 {
-    if (c->login.denial != NULL) { /* the client's next commands must not run in its former realm */
-        hf_reply_free(reply);
-        hf_reply_error(reply, c->login.denial);
-        c->client.close_after_reply = true;
-        return c->login.is_in_doubt ? HF_OUTCOME_NO_LEADER : HF_OUTCOME_DENIED;
-    }
+    if (c->login.denial != NULL)
+        return deny(c, c->login.denial, reply);
+    if (hf_login_protection(&c->login) != NULL &&
+        !hf_has_prefix_str(hf_value_error(hf_buf_slice(&reply->buf)), "WRONGPASS "))
+        return refuse_stranger(c, reply);
     if (hf_reply_first_tag(hf_buf_slice(&reply->buf)) == HF_REPLY_ERROR)
         return HF_OUTCOME_NEEDS_LOGIN;
     if (!hf_login_lacks_password(&c->login))
         return HF_OUTCOME_REPLIED;
-    hf_reply_free(reply);
-    hf_reply_error(reply,
-                   "NOPERM this user has no password, and such users can connect only from the machine of the node");
     c->client.authenticated = false;
-    c->client.close_after_reply = true;
-    return HF_OUTCOME_DENIED;
+    return deny(c, "NOPERM this user has no password, and such users can connect only from the machine of the node",
+                reply);
 }
 
 static void on_route_ready(void *data)
@@ -560,10 +577,11 @@ static bool run_command(struct hf_net_conn *c, const struct hf_command *command,
     if (!c->login.has_entered && !(command->flags & HF_CMD_NO_AUTH) && hf_net_login_is_excess(c, command, &reply)) {
         answer_as(c, &reply, HF_OUTCOME_OVERLOADED);
     } else if ((command->flags & HF_CMD_NO_AUTH) == 0 && hf_login_is_needed(&c->login)) {
+        enum hf_outcome outcome = refuse_stranger(c, &reply);
+
         hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
-        hf_reply_error(&reply, "NOAUTH Authentication required.");
         hf_net_multi_refused(c, command, &reply);
-        answer_as(c, &reply, HF_OUTCOME_NEEDS_LOGIN);
+        answer_as(c, &reply, outcome);
     } else if (c->client.is_sentinel &&
                hf_sentinel_port_answers(&(struct hf_local_ctx){&c->client, &net->ops}, command, args, &reply)) {
         answer(c, &reply);

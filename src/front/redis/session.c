@@ -111,8 +111,11 @@ struct hf_net_session *hf_net_session_open(struct hf_net *net, const struct hf_n
         hf_buf_put(&s->certificate_name, config->certificate->common_name.ptr, config->certificate->common_name.len);
         s->conn->client.certificate_name = hf_buf_slice(&s->certificate_name);
         s->conn->client.is_certificate_login = net->clients->config.is_certificate_login;
-        hf_login_reset(&s->conn->login);
     }
+    s->conn->login.is_remote |= config->is_forwarded;
+    s->conn->login.has_certificate = config->certificate != NULL;
+    if (config->is_forwarded || config->certificate != NULL)
+        hf_login_reset(&s->conn->login);
     s->config = NULL;
     return s;
 }

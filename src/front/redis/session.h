@@ -21,6 +21,7 @@ struct hf_net_session_config {
     const char *address, *own_address; /* host:port of the client, and of the port to which it has connected */
     const char *program;               /* lib-name in CLIENT LIST */
     bool must_have_password;           /* users without a password may not log in */
+    bool is_forwarded;                 /* by a proxy, so the client may be on another machine */
     bool serves_tenants;               /* their users may log in */
     bool is_consumed_at_once;          /* the owner limits its replies itself, without hf_net_session_consumed */
     const struct hf_tls_certificate *certificate; /* that the client has presented; may be NULL */

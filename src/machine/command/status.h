@@ -115,7 +115,6 @@ struct hf_node_status {
     struct hf_slice integrity;  /* the lines of the INFO section of that name */
     struct hf_slice archive;    /* likewise */
     char refusals[8192];        /* the lines of INFO about refused links */
-    char open_ports[400];       /* "" or a warning that other machines can connect without a password */
     struct hf_node_stall stall;
 };
 

@@ -302,3 +302,27 @@ void hf_config_free(struct hf_config *c)
     hf_buf_free(&c->users);
     memset(c, 0, sizeof *c);
 }
+
+/* The page is not listed, because it accepts a login without a password only from the node's own machine. */
+bool hf_config_is_exposed(const struct hf_config *c, bool is_unverified)
+{
+    char plain[HF_CONFIG_LISTEN_BYTES], tls[HF_CONFIG_LISTEN_BYTES];
+    bool omits_tls = is_unverified && strcmp(c->tls_auth_clients, "yes") == 0;
+    const struct {
+        const char *address;
+        bool is_tls;
+    } ports[] = {{plain, false},
+                 {tls, true},
+                 {c->cluster_listen, c->cluster_tls},
+                 {c->sentinel_listen, hf_config_advertises_tls(c)},
+                 {c->kafka_listen, c->kafka_tls},
+                 {c->kafka_second_listen, c->kafka_second_tls},
+                 {c->sql_listen, c->sql_tls}};
+
+    hf_config_plain_address(c, plain, sizeof plain);
+    hf_config_tls_address(c, tls, sizeof tls);
+    for (size_t i = 0; i < sizeof ports / sizeof ports[0]; i++)
+        if (*ports[i].address && !hf_address_is_loopback(ports[i].address) && !(ports[i].is_tls && omits_tls))
+            return true;
+    return false;
+}

@@ -52,6 +52,7 @@ struct hf_config {
     /* clients */
     char *requirepass; /* of this node alone */
     char *rescue_password;
+    bool protected_mode;
     char *cluster_requirepass; /* "#" and a SHA-256, from the replicated state; "" = none */
     uint64_t maxclients, timeout_s, no_leader_disconnect_s, bulk_bytes_max, args_max, query_bytes_max, pipeline_max;
     char *output_limits; /* for all client classes, in Redis' syntax */
@@ -147,6 +148,10 @@ bool hf_config_wants_tls(const struct hf_config *c);
 bool hf_config_is_default(const struct hf_config *c, const char *name);
 /* Whether the address that this node advertises to clients is that of its TLS port. */
 bool hf_config_advertises_tls(const struct hf_config *c);
+
+/* Whether other machines can reach a port for clients. With `is_unverified`, one that requires a certificate does not
+ * count. */
+bool hf_config_is_exposed(const struct hf_config *c, bool is_unverified);
 
 /* ---- passwords ---- */
 

@@ -14,7 +14,6 @@ static const struct {
 } directives[] = {
     {"bind", "use listen HOST:PORT"},
     {"port", "use listen HOST:PORT"},
-    {"protected-mode", "use listen and requirepass"},
     {"rename-command", "use aclfile, or a line `user`, to forbid commands"},
     {"acl-pubsub-default", "give users the rule allchannels"},
     {"include", "put all settings into one file"},

@@ -59,7 +59,6 @@ const struct hf_redis_parameter hf_redis_parameters[] = {
     {"min-replicas-to-write", "0", FROM_0, HF_REDIS_KEPT},
     {"min-slaves-to-write", .way = HF_REDIS_ALIAS},
     {"cluster-enabled", "no", YES_NO, HF_REDIS_IMMUTABLE},
-    {"protected-mode", "no", HF_REDIS_CHOICE, 0, 0, "no", HF_REDIS_IGNORED},
     {"rdbcompression", "yes", YES_NO, HF_REDIS_KEPT},
     {"rdbchecksum", "yes", YES_NO, HF_REDIS_IMMUTABLE},
     {"stop-writes-on-bgsave-error", "yes", YES_NO, HF_REDIS_KEPT},

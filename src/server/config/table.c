@@ -138,6 +138,8 @@ const struct hf_setting hf_settings_table[] = {
      "trace one in this many commands"},
     {"requirepass", SECRET, AT(requirepass), "", 0, 0, LIVE, "requirepass", NULL, "Clients",
      "password that clients of this node must send with AUTH; empty = none"},
+    {"protected-mode", FLAG, AT(protected_mode), "yes", 0, 0, LIVE, "protected-mode", NULL, NULL,
+     "whether a client that has neither a password nor a certificate can connect only to a loopback address"},
     {"aclfile", TEXT, AT(aclfile), "", 0, 0, FIXED, "aclfile", NULL, NULL,
      "ACL file of this node, used by ACL LOAD and ACL SAVE; its users are imported if the cluster has none yet"},
     {"rescue-password", SECRET, AT(rescue_password), "", 0, 0, FIXED, NULL, NULL, NULL,

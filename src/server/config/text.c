@@ -212,7 +212,7 @@ void hf_config_markdown(struct hf_buf *out)
         "for [client-side caching](../use/messages.md#caches-in-clients); 0 = no limit. The other parameters exist\n"
         "for the sake of tools, and have no effect: every write is synced on a majority, whatever `appendfsync` and\n"
         "`min-replicas-to-write` say. If the latter exceeds half the number of voters, the log, `holdfast status` and\n"
-        "`/readyz` show a warning. `protected-mode` and `acl-pubsub-default` accept only their defaults.\n\n"
+        "`/readyz` show a warning. `acl-pubsub-default` accepts only its default.\n\n"
         "`CONFIG GET` also shows `bind` and `port`, the two parts of `listen`. The complete list is:\n");
     for (size_t i = 0; i < hf_n_redis_parameters; i++)
         hf_buf_printf(out, "%s `%s`", i ? "," : "", hf_redis_parameters[i].name);

@@ -5,7 +5,6 @@
 #include "server/server.h"
 
 #include "base/log.h"
-#include "server/open_ports.h"
 
 #define PASSWORD_WAIT_MS 2000u
 
@@ -16,7 +15,6 @@ static void admit(struct hf_server *s, const char *refusal)
     hf_net_admit(s->net);
     if (s->kafka != NULL)
         hf_kafka_admit_clients(s->kafka);
-    (void)hf_open_ports_check(s);
 }
 
 void hf_server_confirm_passwords(void *data)

@@ -10,7 +10,6 @@ server_files = files(
   'idle.c',
   'main.c',
   'memory.c',
-  'open_ports.c',
   'peer_port.c',
   'ports.c',
   'settings.c',

@@ -62,9 +62,6 @@ struct hf_server {
     char client_address[HF_CONFIG_LISTEN_BYTES]; /* advertised to the other nodes */
     int64_t min_replicas;                        /* min-replicas-to-write */
     char min_replicas_warning[200];              /* as last logged; "" = a majority satisfies the setting */
-    char open_ports_warning[400];                /* likewise */
-    char passwordless_user[65];                  /* as of users_era; "" = none */
-    uint64_t users_era;
     uint64_t started_ms;
     char **argv;
     bool is_stopping;

@@ -157,6 +157,9 @@ void hf_server_apply_client_settings(struct hf_server *s)
     s->clients->config.spare_descriptors = hf_descriptors_spare(s->config.maxclients, s->config.io_threads);
     s->clients->config.memory_bytes_max = clients_bytes_max(&s->config);
     s->clients->config.reply_pool = s->reply_pool;
+    s->clients->config.is_protected = s->config.protected_mode;
+    s->clients->config.admits_others = hf_config_is_exposed(&s->config, false) &&
+                                       (!s->config.protected_mode || !hf_config_is_exposed(&s->config, true));
     s->clients->config.is_certificate_login = strcmp(s->config.tls_auth_user, "CN") == 0;
     set_net_limits(&s->config, hf_net_config_live(s->net));
     hf_net_want_events(s->net, hf_notify_event_classes(s->config.events));
@@ -290,6 +293,16 @@ static bool clients_fit(const struct hf_config *c, int64_t clients, char *err, s
     return false;
 }
 
+static bool may_unprotect(const struct hf_server *s, char *err, size_t err_size)
+{
+    if (!hf_clients_guard_root(s->clients))
+        return true;
+    snprintf(err, err_size,
+             "CONFIG SET failed (possibly related to argument 'protected-mode') - the cluster has tenants, so the user "
+             "default needs a password first");
+    return false;
+}
+
 static bool settings_check(void *data, const struct hf_slice *names, const struct hf_slice *values, uint32_t n,
                            bool *is_cluster, char *err, size_t err_size)
 {
@@ -299,6 +312,9 @@ static bool settings_check(void *data, const struct hf_slice *names, const struc
         int64_t clients;
 
         if (!hf_advertise_check(&((struct hf_server *)data)->config, names[i], values[i], err, err_size))
+            return false;
+        if (hf_slice_is(names[i], "protected-mode") && !hf_slice_is(values[i], "yes") &&
+            !may_unprotect(data, err, err_size))
             return false;
         if (hf_slice_is(names[i], "maxclients") && hf_parse_int64(values[i], &clients) &&
             !clients_fit(&((struct hf_server *)data)->config, clients, err, err_size))

@@ -7,7 +7,6 @@
 #include "members/refusals.h"
 #include "server/history.h"
 #include "server/memory.h"
-#include "server/open_ports.h"
 #include "server/peer_port.h"
 #include "server/stall.h"
 #include "uv/io.h"
@@ -97,7 +96,6 @@ struct hf_node_status *hf_server_status(void *data)
     st->config_file = s->config.config_file;
     if (s->node != NULL)
         hf_members_list_refusals(hf_replica_consensus(s->node), st->refusals, sizeof st->refusals);
-    snprintf(st->open_ports, sizeof st->open_ports, "%s", hf_open_ports_check(s));
     if (!*st->warning)
         st->warning = hf_config_unset_warning(&s->config);
     if (!*st->warning)

@@ -326,6 +326,8 @@ void hf_setup_settings_of(struct hf_setup *s, const struct hf_setup_machine *m, 
         hf_setup_put(out, x);
     if (*s->password) /* older folders may have an earlier one */
         put(out, "requirepass", s->password);
+    else if (!hf_setup_find(out, "protected-mode")) /* --no-password asks for an open cluster */
+        put(out, "protected-mode", "no");
     if (strcmp(domain, HF_DOMAIN_DEFAULT) != 0)
         put(out, "tls-peer-domain", domain);
     hf_setup_free_settings(&edits);

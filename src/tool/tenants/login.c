@@ -70,18 +70,6 @@ bool tenant_password_is_callers(const struct tenant_call *c)
     return is_callers;
 }
 
-static void warn_of_open_root(const struct hf_tool *tool)
-{
-    redisContext *link = connect_as(tool, NULL, NULL);
-    redisReply *user = link ? redisCommand(link, "ACL WHOAMI") : NULL;
-
-    if (hf_slice_eq(hf_tool_bytes(user), W("default")) || hf_tool_is_error(user, "NOPERM User default"))
-        hf_tool_error("warning: the user `default` has no password, so a client without a login is in the root; set "
-                      "one with CONFIG SET cluster-requirepass");
-    freeReplyObject(user);
-    redisFree(link);
-}
-
 /* ---- addresses ------------------------------------------------------------------------------------------- */
 
 /* The result only completes a message, so it does not wait for a failover. */
@@ -192,5 +180,4 @@ void tenant_put_login(const struct tenant_call *c, struct hf_buf *out)
     hf_buf_free(&l.redis_url);
     hf_buf_free(&l.sql_url);
     hf_buf_free(&l.token);
-    warn_of_open_root(tool);
 }

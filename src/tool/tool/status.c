@@ -59,7 +59,7 @@ struct node {
     char peer_address[280]; /* "" when unknown */
     char state[32];         /* leader, follower, candidate, unavailable; or why there is no answer */
     char cluster_id[128], version[32], name[80], zone[80], member_role[16], problem[2400], warning[640];
-    char open_ports[400], refusals[REFUSALS_MAX][512];
+    char refusals[REFUSALS_MAX][512];
     char sqlite_version[16], digest[40], last_summary[768], archive_error[768];
     struct fault fault, last_fault;
     struct stall stall;
@@ -451,7 +451,6 @@ static void read_info(struct node *node, const redisReply *info)
         snprintf(node->member_role, sizeof node->member_role, "spare");
     hf_info_text(info, "raft_problem", node->problem, sizeof node->problem);
     hf_info_text(info, "raft_warning", node->warning, sizeof node->warning);
-    hf_info_text(info, "raft_open_ports", node->open_ports, sizeof node->open_ports);
     for (unsigned i = 0; i < REFUSALS_MAX; i++) {
         char field[32];
 
@@ -790,8 +789,6 @@ static void print_connections(const struct node *node)
 {
     for (unsigned i = 0; i < REFUSALS_MAX && *node->refusals[i]; i++)
         printf("warning: node %s: %s\n", HF_NODE_LABEL(node->id), node->refusals[i]);
-    if (*node->open_ports)
-        printf("warning: node %s: %s\n", HF_NODE_LABEL(node->id), node->open_ports);
 }
 
 static void print_table(const struct survey *s)
@@ -887,7 +884,6 @@ static void print_json_copies(struct hf_buf *out, const struct node *node)
 
 static void print_json_connections(struct hf_buf *out, const struct node *node)
 {
-    hf_json_member(out, "open_ports", node->open_ports, HF_JSON_TOOL);
     hf_buf_printf(out, ",\"refusals\":[");
     for (unsigned i = 0; i < REFUSALS_MAX && *node->refusals[i]; i++) {
         hf_buf_printf(out, "%s", i ? "," : "");

@@ -37,7 +37,6 @@ export function node_problems(name, told, infos) {
     if (told.raft_problem) found.push(['bad', `${name}: ${told.raft_problem}`]);
     if (told.raft_warning) found.push(['warn', `${name}: ${told.raft_warning}`]);
     if (told.raft_drill) found.push(['warn', `${name} is a copy in a drill`]);
-    if (told.raft_open_ports) found.push(['warn', `${name}: ${told.raft_open_ports}`]);
     for (let i = 0; told[`raft_refusal${i}`]; i++) found.push(['warn', `${name}: ${told[`raft_refusal${i}`]}`]);
     if (told.archive_node_error) found.push(['warn', `${name} cannot use the archive: ${told.archive_node_error}`]);
     const resolved = new Date(told.integrity_last_resolved_time * 1000);
