@@ -288,6 +288,7 @@ struct hf_login {
     uint64_t anonymous_since_ms;   /* 0 = the client did not need to authenticate at the last check */
     bool is_implicit;              /* `default` needed no password at the last login or reset */
     bool is_proven;                /* the user is logged in by a password that it requires, or by its certificate */
+    char *unconfirmed_hash;        /* of a password of `default` that was accepted with is_unconfirmed; or NULL */
     bool has_named_tenant;         /* in a login, so it cannot become `default` without a password */
     bool is_certificate_open;      /* the certificate names no user known here, but the leader may know one */
 };
@@ -303,7 +304,7 @@ void hf_login_free(struct hf_login *l);
 /* Makes the connection one of `default`, or of the user that its certificate names. */
 void hf_login_reset(struct hf_login *l);
 /* Resets a connection of `default` after the node has learned whether a password is needed. Returns false, and does
- * nothing, for the connection of another user. */
+ * nothing, for the connection of another user, and for one whose password is still valid. */
 bool hf_login_readmit(struct hf_login *l);
 /* Switches to this user if the password is right. A failure is recorded in ACL LOG. */
 bool hf_login_with_password(struct hf_login *l, struct hf_slice name, struct hf_slice password);

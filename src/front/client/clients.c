@@ -173,6 +173,7 @@ void hf_login_free(struct hf_login *l)
     hf_tenants_release(l->client->tenant);
     if (l->user)
         hf_rights_release(l->user);
+    hf_free(l->unconfirmed_hash);
     hf_free(l->client->name);
     hf_free(l->client->lib_name);
     hf_free(l->client->lib_ver);

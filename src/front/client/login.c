@@ -12,6 +12,7 @@
 #include "client/internal.h"
 
 #include "base/build_options.h"
+#include "base/mem.h"
 #include "base/util.h"
 #include "command/status.h"
 
@@ -60,6 +61,8 @@ static void become(struct hf_login *l, struct hf_rights_user *user)
         hf_login_uncount(l);
     client_bind(l, user->tenant, user->tenant != NULL ? user->tenant->realm : 0);
     l->certificate_denial = NULL;
+    hf_free(l->unconfirmed_hash);
+    l->unconfirmed_hash = NULL;
     l->user = hf_rights_hold(user);
     l->client->user = hf_rights_name(user);
     l->rights_seen = user->changed;
@@ -114,12 +117,25 @@ void hf_login_reset(struct hf_login *l)
         login_by_certificate(l);
 }
 
+/* Reports whether the client has logged in as `default` with a password that this node no longer accepts. */
+static bool is_password_void(const struct hf_login *l)
+{
+    const char *hash = l->unconfirmed_hash;
+    const struct hf_rights_passwords *p;
+
+    if (hash == NULL)
+        return false;
+    p = hf_rights_passwords(l->clients->config.rights);
+    return !hf_acl_user_has_hash(l->user->acl, hf_slice_str(hash)) && strcmp(hash, p->state.cluster) != 0 &&
+           (strcmp(hash, p->own) != 0 || p->is_own_revoked);
+}
+
 bool hf_login_readmit(struct hf_login *l)
 {
-    if (l->user != NULL && !hf_rights_is_default(l->user))
+    if ((l->user != NULL && !hf_rights_is_default(l->user)) || (l->unconfirmed_hash != NULL && !is_password_void(l)))
         return false;
     if (l->client->realm != 0) { /* the client must not continue in the root */
-        l->client->killed = l->client->killed || (l->is_implicit && hf_clients_need_login(l->clients));
+        l->client->killed |= (l->is_implicit || is_password_void(l)) && hf_clients_need_login(l->clients);
         return false;
     }
     hf_login_reset(l);
@@ -214,8 +230,14 @@ bool hf_login_with_password(struct hf_login *l, struct hf_slice name, struct hf_
     const struct hf_clients *clients = l->clients;
     const struct hf_local_ops *node = clients->node;
     struct hf_rights_user *user = clients->config.rights ? judge(clients, name, password) : NULL;
+    bool is_in =
+        end_attempt(l, name, user, clients->config.rights ? user != NULL : node->auth(node->data, name, password));
 
-    return end_attempt(l, name, user, clients->config.rights ? user != NULL : node->auth(node->data, name, password));
+    if (is_in && user != NULL && hf_rights_is_default(user) && l->is_proven && clients->config.is_unconfirmed) {
+        l->unconfirmed_hash = hf_malloc(HF_ACL_HASH_CHARS + 1);
+        hf_acl_hash(password, l->unconfirmed_hash);
+    }
+    return is_in;
 }
 
 bool hf_login_with_proof(struct hf_login *l, struct hf_slice name, struct hf_slice hash)
@@ -247,6 +269,17 @@ static bool find_password(const struct hf_command *command, const struct hf_args
     return true;
 }
 
+/* The cluster may have replaced the password in this node's configuration. So a client that has only that password
+ * does not reach the leader before the confirmation. */
+static bool has_doubtful_password(const struct hf_login *l, const struct hf_command *command)
+{
+    const struct hf_clients *clients = l->clients;
+
+    return l->unconfirmed_hash != NULL && !hf_acl_user_has_hash(l->user->acl, hf_slice_str(l->unconfirmed_hash)) &&
+           (command->flags & (HF_CMD_READ | HF_CMD_WRITE | HF_CMD_OPERATE)) && !(command->flags & HF_CMD_NOGATE) &&
+           clients->node->status(clients->node->data)->leader_id != 0;
+}
+
 /* The client has given no password, the cluster may require one, and the command changes something. A node without
  * state also refuses what affects only its process, such as SHUTDOWN; one with state still gives out a backup. */
 static bool needs_confirmation(const struct hf_login *l, const struct hf_command *command, bool is_redirected)
@@ -258,7 +291,7 @@ static bool needs_confirmation(const struct hf_login *l, const struct hf_command
     /* The node learns of a password shortly before the confirmation, which logs such a client out. */
     if (hf_rights_is_default(l->user) ? !l->is_implicit && hf_clients_need_login(clients)
                                       : hf_acl_user_needs_password(l->user->acl))
-        return false;
+        return !is_redirected && has_doubtful_password(l, command);
     if (command->flags & HF_CMD_WRITE)
         return !is_redirected;
     if ((command->flags & (HF_CMD_READ | HF_CMD_NOGATE)) == HF_CMD_READ) /* the leader might answer it */

@@ -43,6 +43,8 @@ void hf_passwords_take(struct hf_passwords *p, struct hf_slice name, struct hf_s
 
     if (hf_slice_is(name, HF_PASSWORDS_CLUSTER)) {
         copy_hash(p->cluster, value);
+    } else if (hf_slice_is(name, HF_PASSWORDS_REPLICATED)) {
+        p->is_replicated = value.len != 0;
     } else if (hf_slice_is(name, HF_PASSWORDS_RESET)) {
         p->reset_index = number_of(value);
     } else if (hf_slice_is(name, HF_PASSWORDS_CHANGED)) {

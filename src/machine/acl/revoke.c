@@ -1,5 +1,4 @@
-/* revoke.c: the state changes by which ACL SETUSER, ACL LOAD and the registration of a requirepass revoke passwords.
- * See passwords.h. */
+/* revoke.c: the state changes that give the user `default` passwords and revoke them. See passwords.h. */
 #include "acl/binding.h"
 #include "acl/internal.h"
 #include "acl/passwords.h"
@@ -20,6 +19,25 @@ void hf_passwords_read(struct hf_store *s, struct hf_passwords *out)
 {
     memset(out, 0, sizeof *out);
     hf_store_setting_visit(s, take_setting, out);
+}
+
+struct hf_acl_user *hf_passwords_stored_user(struct hf_store *s, struct hf_slice name)
+{
+    struct hf_slice text;
+
+    if (hf_store_user_get(s, name, &text))
+        return hf_acl_user_parse(text);
+    return hf_slice_eq(name, hf_slice_str("default")) ? hf_acl_user_default() : hf_acl_user_new();
+}
+
+bool hf_passwords_are_replicated(struct hf_store *s, struct hf_reply *out)
+{
+    struct hf_slice value;
+    bool is_there = hf_store_setting_get(s, hf_slice_str(HF_PASSWORDS_REPLICATED), &value);
+
+    if (is_there && out != NULL)
+        hf_reply_error(out, "TRYAGAIN the upgrade was finalized meanwhile; the password was not changed");
+    return is_there;
 }
 
 static void put(struct hf_apply_ctx *cx, const char *name, struct hf_slice value)
@@ -183,10 +201,10 @@ static bool change_default(struct hf_apply_ctx *cx, struct hf_slice name, struct
                 revoke_hash(&p, p.nodes[i].hash);
         if (words_remove(plain, r, p.cluster))
             revoke_clusters(cx, &p);
-        if (u->is_without_password && r.is_nopass) { /* any password is valid, so none is left to keep out */
+        if (!p.is_replicated && u->is_without_password && r.is_nopass) { /* none is left to keep out */
             p.n_revoked = 0;
             put(cx, HF_PASSWORDS_RESET, hf_slice("", 0));
-        } else if (r.is_reset) {
+        } else if (!p.is_replicated && r.is_reset) {
             put_index(cx, HF_PASSWORDS_RESET);
         }
         put_revoked(cx, &p);
@@ -212,7 +230,46 @@ bool hf_passwords_change_user(struct hf_apply_ctx *cx, struct hf_slice name, str
     return is_done;
 }
 
-/* ---- ACL LOAD ---------------------------------------------------------------------------------------- */
+/* ---- ACL files --------------------------------------------------------------------------------------- */
+
+bool hf_passwords_may_load(struct hf_store *s, const struct hf_acl_user *next, struct hf_buf *error)
+{
+    struct hf_acl_user *stored = hf_passwords_stored_user(s, hf_slice_str("default"));
+    struct hf_passwords p;
+    bool revives;
+
+    hf_passwords_read(s, &p);
+    revives = hf_passwords_revives(&p, stored, next);
+    if (revives)
+        hf_buf_printf(error, "the ACL file gives the user default a password that was replaced: remove it from the "
+                             "file, or first add it again with ACL SETUSER. Nothing was changed");
+    hf_acl_user_free(stored);
+    return !revives;
+}
+
+bool hf_passwords_put_user(struct hf_apply_ctx *cx, struct hf_slice name, const struct hf_acl_user *u,
+                           struct hf_buf *error)
+{
+    struct hf_acl_user *before = hf_passwords_stored_user(cx->store, name);
+    bool is_done = store_user(cx, name, u, error);
+
+    if (is_done && hf_slice_eq(name, hf_slice_str("default"))) {
+        struct hf_passwords p;
+
+        hf_passwords_read(cx->store, &p);
+        revoke_own(&p, before, u);
+        put_revoked(cx, &p);
+    }
+    if (is_done)
+        put_index(cx, HF_PASSWORDS_CHANGED);
+    hf_acl_user_free(before);
+    return is_done;
+}
+
+void hf_passwords_note_acl_file(struct hf_apply_ctx *cx, struct hf_slice version)
+{
+    put(cx, HF_PASSWORDS_ACL_FILE, version);
+}
 
 bool hf_passwords_replace_default(struct hf_apply_ctx *cx, const struct hf_acl_user *before,
                                   const struct hf_acl_user *after, struct hf_buf *error)
@@ -247,9 +304,16 @@ bool hf_passwords_replace_default(struct hf_apply_ctx *cx, const struct hf_acl_u
 
 /* ---- the requirepass of a node ----------------------------------------------------------------------- */
 
-bool hf_passwords_register(struct hf_apply_ctx *cx, uint64_t id, const char *hash, uint64_t since)
+static void put_node(struct hf_apply_ctx *cx, uint64_t id, const char *hash)
 {
     char name[HF_SETTING_NAME_MAX];
+
+    snprintf(name, sizeof name, HF_PASSWORDS_NODE "%" PRIu64, id);
+    put(cx, name, hf_slice_str(hash));
+}
+
+bool hf_passwords_register(struct hf_apply_ctx *cx, uint64_t id, const char *hash, uint64_t since)
+{
     struct hf_passwords p;
 
     hf_passwords_read(cx->store, &p);
@@ -260,7 +324,27 @@ bool hf_passwords_register(struct hf_apply_ctx *cx, uint64_t id, const char *has
     else if (*hash && hf_passwords_missed_reset(&p, hash, since))
         revoke_hash(&p, hash);
     put_revoked(cx, &p);
-    snprintf(name, sizeof name, HF_PASSWORDS_NODE "%" PRIu64, id);
-    put(cx, name, hf_slice_str(hash));
+    put_node(cx, id, hash);
     return true;
+}
+
+/* If the users leave no room for `default`, the settings remain its passwords, because it would otherwise be open. */
+void hf_passwords_replicate(struct hf_apply_ctx *cx)
+{
+    struct hf_slice name = hf_slice_str("default");
+    struct hf_acl_user *u = hf_passwords_stored_user(cx->store, name);
+    struct hf_buf error = {0};
+    struct hf_passwords p;
+
+    hf_passwords_read(cx->store, &p);
+    hf_passwords_add_to(&p, u);
+    if ((!*p.cluster && p.n_nodes == 0) || store_user(cx, name, u, &error)) {
+        for (uint32_t i = 0; i < p.n_nodes; i++)
+            put_node(cx, p.nodes[i].id, "");
+        put(cx, HF_PASSWORDS_CLUSTER, hf_slice("", 0));
+        put(cx, HF_PASSWORDS_RESET, hf_slice("", 0));
+        put(cx, HF_PASSWORDS_REPLICATED, hf_slice_str("yes"));
+    }
+    hf_buf_free(&error);
+    hf_acl_user_free(u);
 }

@@ -1,4 +1,5 @@
 coord_files = files(
+  'configure.c',
   'edit.c',
   'follow.c',
   'lease.c',

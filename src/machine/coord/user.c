@@ -8,6 +8,7 @@
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "coord/configure.h"
 #include "coord/users.h"
 #include "coord/verifier.h"
 
@@ -28,11 +29,6 @@ _Static_assert(HF_MANY_USERS_LEVEL == HF_LEVEL_TENANTS, "and raises it at the sa
 
 #define DEFAULT_USER "default"
 #define ERR_ROOM     "ERR there is no room: the limit is %u users, of %u bytes in total"
-
-static bool is_default(struct hf_slice name)
-{
-    return hf_slice_eq(name, hf_slice_str(DEFAULT_USER));
-}
 
 /* ---- SETUSER, DELUSER ---------------------------------------------------------------------------- */
 
@@ -70,18 +66,7 @@ static int plan_setuser(struct hf_plan *plan, const struct hf_args *args)
     return rc;
 }
 
-/* As the state has it, or as it is before its first change. */
-static struct hf_acl_user *stored_user(struct hf_store *s, struct hf_slice name)
-{
-    struct hf_slice text;
-
-    if (hf_store_user_get(s, name, &text))
-        return hf_acl_user_parse(text);
-    return is_default(name) ? hf_acl_user_default() : hf_acl_user_new();
-}
-
-/* An empty error means that the cluster has no room. */
-static void refuse_change(struct hf_store *s, const struct hf_buf *error, struct hf_reply *out)
+void hf_users_refuse(struct hf_store *s, const struct hf_buf *error, struct hf_reply *out)
 {
     if (error->len == 0)
         hf_reply_errorf(out, ERR_ROOM, hf_store_users_limit(s).n, hf_store_users_limit(s).bytes);
@@ -99,11 +84,11 @@ static void apply_setuser(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
         in->failed = true;
     if (!hf_reader_done(in))
         return;
-    u = stored_user(cx->store, name);
+    u = hf_passwords_stored_user(cx->store, name);
     if (hf_passwords_change_user(cx, name, u, plain, &error))
         hf_reply_ok(out);
     else
-        refuse_change(cx->store, &error, out);
+        hf_users_refuse(cx->store, &error, out);
     hf_verifiers_prune(cx, name);
     hf_acl_user_free(u);
     hf_buf_free(&error);
@@ -120,7 +105,7 @@ static bool delete_user(struct hf_apply_ctx *cx, struct hf_slice name)
 static int plan_deluser(struct hf_plan *plan, const struct hf_args *args)
 {
     for (uint32_t i = 2; i < args->n; i++)
-        if (is_default(args->at[i]))
+        if (hf_users_is_default(args->at[i]))
             return hf_plan_refuse(plan, "ERR The 'default' user cannot be removed");
     hf_buf_put_u32(&plan->payload, args->n - 2);
     for (uint32_t i = 2; i < args->n; i++)
@@ -135,7 +120,7 @@ static void apply_deluser(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
     for (uint32_t n = hf_read_u32(in); n > 0 && !in->failed; n--) {
         struct hf_slice name = hf_read_slice(in);
 
-        n_deleted += !in->failed && !is_default(name) && delete_user(cx, name);
+        n_deleted += !in->failed && !hf_users_is_default(name) && delete_user(cx, name);
     }
     hf_reply_int(out, n_deleted);
 }
@@ -156,7 +141,7 @@ bool hf_users_create_for_tenant(struct hf_apply_ctx *cx, struct hf_slice tenant,
     else
         is_done = hf_binding_put_user(cx, tenant, hf_buf_slice(&text), &error);
     if (!is_done)
-        refuse_change(cx->store, &error, out);
+        hf_users_refuse(cx->store, &error, out);
     hf_buf_free(&text);
     hf_buf_free(&error);
     return is_done;
@@ -293,30 +278,52 @@ static bool is_acceptable(struct hf_store *s, struct hf_slice users, struct repl
 }
 
 /* Deletes first, so that there is room. */
-static void replace_users(struct hf_apply_ctx *cx, struct hf_slice gone, struct hf_slice users, struct hf_buf *error)
+static void replace_users(struct hf_apply_ctx *cx, struct hf_slice gone, struct hf_slice users, bool omits_default,
+                          struct hf_buf *error)
 {
-    for (struct hf_reader in = hf_reader(gone); hf_reader_left(&in) != 0;)
-        (void)delete_user(cx, hf_read_slice(&in));
+    for (struct hf_reader in = hf_reader(gone); hf_reader_left(&in) != 0;) {
+        struct hf_slice name = hf_read_slice(&in);
+
+        if (!omits_default || !hf_users_is_default(name))
+            (void)delete_user(cx, name);
+    }
     for (struct hf_reader in = hf_reader(users); hf_reader_left(&in) != 0;) {
         struct hf_slice name = hf_read_slice(&in), text = hf_read_slice(&in), known;
 
-        if (hf_store_user_get(cx->store, name, &known) && hf_slice_eq(known, text))
+        if ((omits_default && hf_users_is_default(name)) ||
+            (hf_store_user_get(cx->store, name, &known) && hf_slice_eq(known, text)))
             continue;
         (void)hf_binding_put_user(cx, name, text, error);
         hf_verifiers_prune(cx, name);
     }
 }
 
-/* False: `out` has the error. */
-static bool replace_passwords(struct hf_apply_ctx *cx, struct hf_slice users, struct hf_reply *out)
+/* A file that lists no password for `default` leaves it those that it has. */
+static bool load_default(struct hf_apply_ctx *cx, const struct hf_acl_user *before, struct hf_acl_user *after,
+                         struct hf_buf *error)
 {
-    struct hf_acl_user *before = stored_user(cx->store, hf_slice_str(DEFAULT_USER));
+    char listed[HF_ACL_HASH_CHARS + 1];
+
+    hf_passwords_first(after, listed);
+    if (!*listed)
+        hf_passwords_merge(after, NULL, before, true);
+    return hf_passwords_may_load(cx->store, after, error) &&
+           hf_passwords_put_user(cx, hf_slice_str(DEFAULT_USER), after, error);
+}
+
+/* False: `out` has the error. */
+static bool replace_passwords(struct hf_apply_ctx *cx, struct hf_slice users, bool is_replicated, struct hf_reply *out)
+{
+    struct hf_acl_user *before = hf_passwords_stored_user(cx->store, hf_slice_str(DEFAULT_USER));
     struct hf_acl_user *after = hf_acl_default_among(users);
     struct hf_buf error = {0};
-    bool is_done = hf_passwords_replace_default(cx, before, after, &error);
+    bool is_done = is_replicated ? load_default(cx, before, after, &error)
+                                 : hf_passwords_replace_default(cx, before, after, &error);
 
     if (!is_done)
-        hf_reply_errorf(out, "ERR %.*s", (int)error.len, (const char *)error.data);
+        hf_users_refuse(cx->store, &error, out);
+    else if (is_replicated)
+        hf_verifiers_prune(cx, hf_slice_str(DEFAULT_USER));
     hf_acl_user_free(before);
     hf_acl_user_free(after);
     hf_buf_free(&error);
@@ -325,7 +332,7 @@ static bool replace_passwords(struct hf_apply_ctx *cx, struct hf_slice users, st
 
 static void apply_users(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
-    bool is_first = hf_read_u8(in) != 0;
+    bool is_first = hf_read_u8(in) != 0, is_replicated = hf_passwords_are_replicated(cx->store, NULL);
     struct hf_slice users = hf_read_bytes(in, hf_reader_left(in));
     struct replacement r = {.list = hf_reader(users)};
     struct hf_buf error = {0};
@@ -337,9 +344,9 @@ static void apply_users(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     if (is_first && r.has_users) {
         hf_reply_int(out, 0);
     } else if (!is_acceptable(cx->store, users, &r, &error)) {
-        refuse_change(cx->store, &error, out);
-    } else if (is_first || replace_passwords(cx, users, out)) {
-        replace_users(cx, hf_buf_slice(&r.gone), users, &error);
+        hf_users_refuse(cx->store, &error, out);
+    } else if (is_first || replace_passwords(cx, users, is_replicated, out)) {
+        replace_users(cx, hf_buf_slice(&r.gone), users, is_replicated && !is_first, &error);
         hf_reply_int(out, 1);
     }
     hf_buf_free(&error);
@@ -370,7 +377,7 @@ static void apply_node_password(struct hf_apply_ctx *cx, struct hf_reader *in, s
     char text[HF_ACL_HASH_CHARS + 1] = "";
 
     in->failed = in->failed || (hash.len != 0 && !hf_acl_is_hash(hash));
-    if (!hf_reader_done(in))
+    if (!hf_reader_done(in) || hf_passwords_are_replicated(cx->store, out))
         return;
     if (hash.len != 0)
         memcpy(text, hash.ptr, hash.len);
@@ -385,7 +392,7 @@ static void apply_node_password(struct hf_apply_ctx *cx, struct hf_reader *in, s
 /* With the passwords that come from settings. */
 static struct hf_acl_user *find_default(struct hf_store *s)
 {
-    struct hf_acl_user *u = stored_user(s, hf_slice_str(DEFAULT_USER));
+    struct hf_acl_user *u = hf_passwords_stored_user(s, hf_slice_str(DEFAULT_USER));
     struct hf_passwords passwords;
 
     hf_passwords_read(s, &passwords);
@@ -398,7 +405,7 @@ static struct hf_acl_user *find_user(struct hf_store *s, struct hf_slice name)
 {
     struct hf_slice text;
 
-    if (is_default(name))
+    if (hf_users_is_default(name))
         return find_default(s);
     return hf_store_user_get(s, name, &text) ? hf_acl_user_parse(text) : NULL;
 }
@@ -440,7 +447,7 @@ static void visit_user(void *data, struct hf_slice name, struct hf_slice text)
 
     if (!l->has_default && hf_slice_cmp(name, hf_slice_str(DEFAULT_USER)) >= 0)
         list_default(l);
-    if (!is_default(name))
+    if (!hf_users_is_default(name))
         list_one(l, name, text);
 }
 
@@ -732,7 +739,8 @@ static const struct hf_command acl_subcommands[] = {
      .audit = {.kind = HF_AUDIT_USERS},
      DOC("6.0.0", "O(N) with N the number of users", "",
          "Replaces all users on all nodes with those in this node's ACL file. Nothing changes if the file has an "
-         "error. The user that is named after its tenant is never deleted.")},
+         "error. The user that is named after its tenant is never deleted, and default keeps its passwords if the file "
+         "lists none.")},
     {.name = "acl|save",
      .arity = 2,
      .flags = HF_CMD_OPERATE | HF_CMD_ADMIN,
@@ -787,6 +795,13 @@ const struct hf_command hf_commands_internal_user[] = {
      .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI | HF_CMD_COMMON,
      .plan = plan_node_password,
      .apply = apply_node_password},
+    {.name = HF_COMMAND_CONFIGURE,
+     .op = HF_OP_CONFIGURE,
+     .level = HF_LEVEL_ONE_PASSWORD,
+     .arity = 2,
+     .flags = WRITES,
+     .plan = hf_configure_plan,
+     .apply = hf_configure_apply},
     {.name = HF_COMMAND_VERIFIERS, .arity = 2, .flags = HF_CMD_READ | HF_CMD_NO_MULTI, .read = hf_verifiers_read},
     {.name = HF_COMMAND_VERIFIERS_ADD,
      .op = HF_OP_VERIFIERS_ADD,

@@ -1,9 +1,16 @@
-/* users.h: creates and deletes the users of a tenant. State thread only. */
+/* users.h: what user.c shares with the other commands that change users. State thread only. */
 #ifndef HF_COORD_USERS_H
 #define HF_COORD_USERS_H
 
 #include "command/command.h"
 
+static inline bool hf_users_is_default(struct hf_slice name)
+{
+    return hf_slice_eq(name, hf_slice_str("default"));
+}
+
+/* Appends the error of a change. An empty one means that the cluster has no room. */
+void hf_users_refuse(struct hf_store *s, const struct hf_buf *error, struct hf_reply *out);
 /* Creates the user that has the name of a tenant, whose record must exist. It may do everything in the realm. `hash` is
  * that of its password (hf_acl_hash). Returns false, with the error in `out`, if the user exists or has no room. */
 bool hf_users_create_for_tenant(struct hf_apply_ctx *cx, struct hf_slice tenant, struct hf_slice hash,

@@ -3,12 +3,14 @@
  *
  * The name of a setting is a short word of lower-case letters, digits, '.', '-' and '_'; its value is text. The feature
  * level is the setting "level", in decimal, and never decreases. */
+#include "acl/passwords.h"
 #include "base/util.h"
 #include "command/args.h"
 #include "command/budget.h"
 #include "command/hidden.h"
 #include "command/ops.h"
 #include "command/rows.h"
+#include "command/stored_map.h"
 #include "entry/level.h"
 #include "types/types.h"
 
@@ -72,6 +74,8 @@ static void apply_setting(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
     if (!is_setting_name(name) || value.len > HF_SETTING_VALUE_MAX)
         in->failed = true;
     hf_apply_payload_end(in, HF_COMMAND_SETTING);
+    if (hf_slice_is(name, HF_PASSWORDS_CLUSTER) && hf_passwords_are_replicated(cx->store, out))
+        return;
     if (value.len > 0 && !hf_store_setting_get(cx->store, name, &old)) {
         hf_store_setting_visit(cx->store, count_setting, &n);
         if (n >= HF_SETTINGS_MAX) {
@@ -109,10 +113,12 @@ static void apply_level(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     if (level >= HF_LEVEL_WORK && present > HF_LEVEL_FIRST && present < HF_LEVEL_WORK)
         hf_store_setting_put(cx->store, hf_slice_str(HF_SETTING_STEPS_WAIVED), hf_slice_str("yes"));
     if (level > present) {
-        present = level;
         snprintf(text, sizeof text, "%" PRIu32, level);
         hf_store_setting_put(cx->store, hf_slice_str(level_name), hf_slice_str(text));
         cx->are_settings_changed = true;
+        if (level >= HF_LEVEL_ONE_PASSWORD && present < HF_LEVEL_ONE_PASSWORD && hf_stored_shard(cx->store) == 0)
+            hf_passwords_replicate(cx);
+        present = level;
     }
     hf_reply_int(out, present);
 }

@@ -18,9 +18,9 @@
 static const struct {
     const char *pattern;
     int mode;
-} needs[] = {{"identity", R_OK},     {"CURRENT", R_OK},       {"settings", R_OK},      {"damaged", R_OK},
-             {"conflict", R_OK},     {"*owner", R_OK},        {"lock", R_OK | W_OK},   {"state-*", R_OK | W_OK},
-             {"*.seg", R_OK | W_OK}, {"topics", R_OK | W_OK}, {"journal", R_OK | W_OK}};
+} needs[] = {{"identity", R_OK},     {"CURRENT", R_OK},       {"settings", R_OK},       {"damaged", R_OK},
+             {"conflict", R_OK},     {"*owner", R_OK},        {"lock", R_OK | W_OK},    {"state-*", R_OK | W_OK},
+             {"*.seg", R_OK | W_OK}, {"topics", R_OK | W_OK}, {"journal", R_OK | W_OK}, {"configured", R_OK}};
 
 static int mode_of(const char *name)
 {

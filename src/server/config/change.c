@@ -506,6 +506,7 @@ int hf_config_load_settings(struct hf_config *c, struct hf_fs *fs, char *err, si
     int64_t version = 0;
     int rc = hf_fs_read_small(fs, path, FILE_BYTES_MAX, &data, &n);
 
+    replace_text(&c->given_requirepass, c->requirepass);
     if (rc == HF_E_NOENT) {
         log_unset(c);
         hf_free(path);
@@ -570,6 +571,17 @@ void hf_config_set_local(struct hf_config *c, const struct hf_slice *names, cons
     for (uint32_t i = 0; i < n; i++)
         set_one(c, &changes[i]);
     hf_free(changes);
+}
+
+bool hf_config_retire_password(struct hf_config *c, bool forgets)
+{
+    char **kept = &c->run->kept[place_of(find_setting(hf_slice_str("requirepass")))];
+
+    *c->requirepass = 0;
+    if (!forgets || *kept == NULL)
+        return false;
+    replace_text(kept, NULL);
+    return true;
 }
 
 bool hf_config_set_cluster(struct hf_config *c, struct hf_slice name, struct hf_slice value, char *err, size_t err_size)

@@ -299,6 +299,7 @@ void hf_config_free(struct hf_config *c)
         hf_setting_clear(c, &hf_settings_table[i]);
     hf_config_run_free(c->run);
     hf_free(c->config_file);
+    hf_free(c->given_requirepass);
     hf_buf_free(&c->users);
     memset(c, 0, sizeof *c);
 }

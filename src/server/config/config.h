@@ -50,7 +50,8 @@ struct hf_config {
     char *otlp_endpoint, *otlp_headers;
     uint64_t trace_one_in;
     /* clients */
-    char *requirepass; /* of this node alone */
+    char *requirepass;       /* accepted by this node besides the passwords of the state; "" once that has it */
+    char *given_requirepass; /* from the startup sources; set by hf_config_load_settings */
     char *rescue_password;
     bool protected_mode;
     char *cluster_requirepass; /* "#" and a SHA-256, from the replicated state; "" = none */
@@ -158,6 +159,9 @@ bool hf_config_is_exposed(const struct hf_config *c, bool is_unverified);
 bool hf_config_wants_password(const struct hf_config *c);
 /* Whether this is the node's or the cluster's password. If none is required, any password is accepted. */
 bool hf_config_takes_password(const struct hf_config *c, struct hf_slice password);
+/* Clears requirepass. With `forgets`, also drops a value that CONFIG SET has stored, and returns true if the file
+ * "settings" then has to be written. */
+bool hf_config_retire_password(struct hf_config *c, bool forgets);
 
 /* ---- at run time ------------ */
 

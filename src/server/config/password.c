@@ -1,7 +1,5 @@
-/* password.c: the passwords that clients may use: that of this node (requirepass) and that of the cluster
- * (cluster-requirepass). If either is set, the node requires a password and accepts both. This allows a new password to
- * be introduced while clients still use the old one, and lets an operator who has lost the cluster's password log in to
- * a node started with its own.
+/* password.c: the passwords that come from settings. requirepass guards a node until the state has it. While an upgrade
+ * is held, a node requires a password if requirepass or cluster-requirepass is set, and accepts both.
  *
  * The cluster's password is part of the log, the state and all backups, so it is stored as in Redis' ACL files: '#'
  * followed by its SHA-256 in hexadecimal. CONFIG SET also accepts that form. */

@@ -20,16 +20,12 @@ static void admit(struct hf_server *s, const char *refusal)
 void hf_server_confirm_passwords(void *data)
 {
     struct hf_server *s = data;
-    struct hf_clients_config *live;
 
     s->env->timer_stop(s->env, &s->password_timer);
     if (!s->net || s->is_stopping)
         return;
-    live = &s->clients->config;
-    live->is_unconfirmed = false;
-    if (live->is_held || live->refusal || !s->was_password_wanted) {
-        admit(s, NULL);
-    }
+    s->clients->config.is_unconfirmed = false;
+    admit(s, NULL);
 }
 
 /* The error for all commands if the node cannot know the users and passwords of its cluster, else NULL. */
@@ -56,9 +52,8 @@ static void on_timer(struct hf_timer *timer)
 
     if (s->is_stopping)
         return;
-    s->was_password_wanted = hf_config_wants_password(&s->config);
     HF_LOG_WARN("main", "no leader has reported whether clients need a password; requiring one if this node has one",
-                "is_wanted=%d", s->was_password_wanted);
+                "is_wanted=%d", hf_clients_need_login(s->clients));
     admit(s, find_refusal(s));
 }
 

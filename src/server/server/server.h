@@ -65,9 +65,8 @@ struct hf_server {
     uint64_t started_ms;
     char **argv;
     bool is_stopping;
-    bool is_restarting;       /* the process executes itself again after the stop */
-    bool begins_with_users;   /* the ACL file or the configuration file defines users */
-    bool was_password_wanted; /* when clients were admitted without a leader */
+    bool is_restarting;     /* the process executes itself again after the stop */
+    bool begins_with_users; /* the ACL file or the configuration file defines users */
 };
 
 /* start.c. Both return 0 or an exit code, and log the reason for the latter. */

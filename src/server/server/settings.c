@@ -67,10 +67,37 @@ struct hf_scrub_policy hf_server_scrub_policy(const struct hf_config *c)
     return (struct hf_scrub_policy){.period_ms = c->scrub_period_s * 1000, .rate_bytes = c->scrub_rate};
 }
 
+struct listing {
+    const struct hf_server *s;
+    void (*cb)(void *arg, const char *name, const char *value);
+    void *arg;
+};
+
+/* Whoever may read the settings must not become `default` by that, so the password is shown as its hash. */
+static void list_setting(void *arg, const char *name, const char *value)
+{
+    const struct listing *l = arg;
+    struct hf_rights *rights = l->s->clients != NULL ? l->s->clients->config.rights : NULL;
+    bool is_own = strcmp(name, "requirepass") == 0;
+    char shown[1 + HF_ACL_HASH_CHARS + 1] = "#";
+
+    if (rights != NULL && hf_rights_passwords(rights)->state.is_replicated &&
+        (is_own || strcmp(name, "cluster-requirepass") == 0)) {
+        hf_passwords_first(hf_rights_find(rights, hf_slice_str("default"))->acl, shown + 1);
+        value = shown[1] ? shown : "";
+    } else if (is_own && *value) {
+        hf_acl_hash(hf_slice_str(value), shown + 1);
+        value = shown;
+    }
+    l->cb(l->arg, name, value);
+}
+
 void hf_server_get_settings(void *data, struct hf_slice pattern,
                             void (*cb)(void *arg, const char *name, const char *value), void *arg)
 {
-    hf_config_get(&((struct hf_server *)data)->config, pattern, cb, arg);
+    struct listing l = {data, cb, arg};
+
+    hf_config_get(&l.s->config, pattern, list_setting, &l);
 }
 
 static void on_certificates(void *data)
@@ -364,6 +391,21 @@ static const char *settings_password(void *data)
     return ((struct hf_server *)data)->config.requirepass;
 }
 
+static void on_forgotten(void *arg, const char *why)
+{
+    (void)arg;
+    if (why != NULL)
+        HF_LOG_WARN("main", "cannot delete a replaced password from the stored settings", "reason=\"%s\"", why);
+}
+
+static void settings_retire_password(void *data, bool forgets)
+{
+    struct hf_server *s = data;
+
+    if (!s->is_stopping && hf_config_retire_password(&s->config, forgets))
+        hf_keeper_set(s->keeper, NULL, NULL, 0, on_forgotten, NULL);
+}
+
 void hf_server_open_settings(struct hf_server *s)
 {
     struct hf_keeper_trial trial = {.data = s->certificates,
@@ -379,6 +421,7 @@ void hf_server_open_settings(struct hf_server *s)
                                                .keep = settings_keep,
                                                .set = settings_set,
                                                .password = settings_password,
+                                               .retire_password = settings_retire_password,
                                                .startup_value = settings_startup_value};
     s->keeper = hf_keeper_open(s->env, &s->config, on_kept, s);
     hf_keeper_set_trial(s->keeper, &trial);

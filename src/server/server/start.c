@@ -216,6 +216,7 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
     nc.operate.aclfile = c->aclfile;
     nc.operate.users_source = *c->aclfile ? c->aclfile : c->config_file;
     nc.operate.rescue_password = c->rescue_password;
+    nc.operate.password = c->given_requirepass;
     nc.operate.first_users = first_users;
     hf_advertise_client_address(c, s->client_address);
     nc.consensus.endpoints = hf_advertise_endpoints(c);

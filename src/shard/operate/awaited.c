@@ -49,6 +49,7 @@ static void on_answer(void *data, const struct hf_dispatch_req *req, struct hf_s
     if (error.len != 0 ? req->outcome == HF_OUTCOME_UNSUPPORTED : take_answer(o, &in)) {
         o->is_awaited_known = true;
         hf_operate_password_look(o);
+        hf_operate_configured_look(o);
         hf_operate_users_ready(o);
     }
     o->env->timer_start(o->env, &o->awaited_timer, o->is_awaited_known ? 0 : ASK_AGAIN_MS);

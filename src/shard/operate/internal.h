@@ -9,8 +9,9 @@
  *   check.c      HF.CHECK
  *   setting.c    CONFIG SET, and the effect of applied settings
  *   awaited.c    the setting that is read from the leader before clients are served
- *   password.c   this node's requirepass in the replicated state
- *   users.c      ACL files, and the first users of a cluster
+ *   configured.c the password and the users of this node's configuration
+ *   password.c   this node's own requirepass, while an upgrade is held
+ *   users.c      ACL LOAD and SAVE, and when the node knows the users well enough to serve clients
  *   zones.c      the record of the members' zones
  *   budget.c     the default of apply-memory
  *   rescue.c     restoring access when nobody can log in */
@@ -37,6 +38,30 @@ struct change;
 struct known_setting {
     struct known_setting *next;
     char *name, *value; /* name without "config." */
+};
+
+/* configured.c. Hashes are C strings; "" = none. */
+struct configured {
+    char *path;                            /* NULL = this node has no configuration */
+    char hash[HF_ACL_HASH_CHARS + 1];      /* of requirepass */
+    char kept_hash[HF_ACL_HASH_CHARS + 1]; /* of a value that CONFIG SET has stored instead, before the level rose */
+    struct hf_buf users;
+    struct hf_buf hashes, former_users; /* from the file */
+    bool has_record, is_forced;         /* the file is valid; it is empty */
+    bool is_password_changed;           /* since the file was written */
+    bool was_alone;                     /* the cluster had no other member at the start */
+    bool is_loaded;                     /* by ACL LOAD or SAVE, and the cluster lacks this version of the users */
+    bool is_due;                        /* the file is outdated */
+    bool is_busy;                       /* the command is in flight, or the file is being written */
+    bool is_answered;                   /* the command has the log index `index` */
+    bool is_settled;                    /* from then on, only the state decides about logins */
+    bool is_password_refused, are_users_refused;
+    uint64_t index;
+    struct hf_timer timer;
+    struct hf_worker worker;
+    struct hf_job job;
+    struct hf_buf record;
+    int rc;
 };
 
 struct hf_operator {
@@ -99,6 +124,7 @@ struct hf_operator {
         bool is_warned;
     } password;
 
+    struct configured configured;
     char *aclfile; /* NULL = none */
     struct hf_worker file_worker;
     struct file_call *file_calls;
@@ -144,6 +170,8 @@ typedef void hf_operate_cb(void *data, const struct hf_dispatch_req *req, struct
 /* Submits a copy of a valid command to the operator's lane. cb is not called once the operator is closed. A change of
  * the common state runs in shard 0; req->entry is then an index of this node's shard that includes it. */
 void hf_operate_submit(struct hf_operator *o, struct hf_slice *words, uint32_t n, hf_operate_cb *cb, void *data);
+/* Reports whether a failure is about the command itself, so that a repetition would fail too. */
+bool hf_operate_is_definite(enum hf_outcome outcome);
 
 /* defaults.c */
 void hf_operate_defaults_record(struct hf_operator *o); /* on the leader, periodically */
@@ -189,6 +217,18 @@ void hf_operate_backup_point(void *data, struct hf_operation *op, enum hf_backup
 /* Gets the index of a point in this shard. HF_E_AGAIN: it is not applied yet. HF_E_NOENT: it is void or unknown. */
 int hf_operate_point_index(const struct hf_operator *o, uint64_t id, uint64_t *index);
 void hf_operate_point_close(struct hf_operator *o);
+
+/* configured.c */
+void hf_operate_configured_open(struct hf_operator *o);
+void hf_operate_configured_close(struct hf_operator *o);
+void hf_operate_configured_look(struct hf_operator *o); /* call when one of its inputs may have changed */
+/* Reports whether clients must wait, because the configuration is about to change who can log in. */
+bool hf_operate_configured_is_pending(const struct hf_operator *o);
+/* The ACL file and the cluster now both have these users. */
+void hf_operate_configured_load(struct hf_operator *o, struct hf_slice users);
+/* Report whether the state has passwords.replicated, or is that of a held upgrade. An empty state is neither. */
+bool hf_operate_has_one_password(const struct hf_operator *o);
+bool hf_operate_has_node_passwords(const struct hf_operator *o);
 
 /* password.c */
 void hf_operate_password_open(struct hf_operator *o);

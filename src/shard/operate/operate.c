@@ -181,6 +181,7 @@ int hf_operator_open(struct hf_env *env, const struct hf_operator_config *config
     hf_operate_awaited_open(o);
     hf_operate_users_open(o);
     hf_operate_password_open(o);
+    hf_operate_configured_open(o);
     *out = o;
     return 0;
 }
@@ -203,6 +204,7 @@ void hf_operator_close(struct hf_operator *o)
     hf_operate_awaited_close(o);
     hf_operate_settings_close(o);
     hf_operate_users_close(o);
+    hf_operate_configured_close(o);
     hf_operate_password_close(o);
     hf_plan_free(&o->plan);
     hf_free(o);

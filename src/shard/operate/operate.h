@@ -44,8 +44,11 @@ struct hf_settings_ops {
                  void (*cb)(void *arg, const char *why), void *arg);
     /* Applies a cluster setting ("" = unset). Returns false with a reason if this release does not understand it. */
     bool (*set)(void *data, struct hf_slice name, struct hf_slice value, char *err, size_t err_size);
-    /* This node's requirepass; "" = none. May be NULL. */
+    /* The password that this node accepts besides those of the state; "" = none. May be NULL. */
     const char *(*password)(void *data);
+    /* Ends that: only the state decides from now on. With `forgets`, it also deletes a value that CONFIG SET has stored
+     * on this node. It may be called repeatedly. */
+    void (*retire_password)(void *data, bool forgets);
     /* The value of a setting for topics with which this node was started, or NULL. May be NULL. */
     const char *(*startup_value)(void *data, const struct hf_default *d);
 };
@@ -63,7 +66,8 @@ struct hf_operator_config {
     const char *aclfile;            /* for ACL LOAD and SAVE; NULL or "" = none */
     const char *users_source;       /* the file that first_users come from, for warnings; NULL = none. Borrowed */
     const char *rescue_password;    /* restores all permissions of `default`; NULL or "" = none. Borrowed */
-    struct hf_slice first_users;    /* from hf_acl_file_read, for a cluster that has no users */
+    const char *password;           /* requirepass as configured; NULL = no configuration. Used by open only */
+    struct hf_slice first_users;    /* of the configuration, from hf_acl_file_read */
     /* Tests a new value of the setting `archive`, like hf_archiver_probe. May be NULL. */
     void (*probe_archive)(void *data, const char *url, void (*cb)(void *arg, const char *why), void *arg);
     /* Returns its replicated value, like hf_archiver_setting_for. May be NULL. */
@@ -80,6 +84,9 @@ HF_MUST_CHECK int hf_operator_open(struct hf_env *env, const struct hf_operator_
  * and before closing the dispatcher. */
 void hf_operator_close(struct hf_operator *o);
 const struct hf_operator_ops *hf_operator_ops(struct hf_operator *o);
+
+/* Returns a static warning if the cluster has not accepted this node's configured password or users, else "". */
+const char *hf_operator_warning(const struct hf_operator *o);
 
 /* Opens the lanes for the operator's own commands. The dispatcher and the mesh are opened and closed after the
  * operator. Until this call, cluster settings are refused. */

@@ -1,6 +1,6 @@
-/* password.c: this node's requirepass in the replicated state (acl/passwords.h). The node registers its hash, so that
- * ACL commands on any node can list and revoke it, and checks whether it has been revoked. The leader deletes the
- * registrations of its shard's former members. */
+/* password.c: this node's own requirepass, and whether it has been revoked (acl/passwords.h). While an upgrade is held,
+ * the node registers its hash, so that ACL commands on any node can list and revoke it, and the leader deletes the
+ * registrations of its shard's former members. Afterwards, the password only guards a node that is starting. */
 #include "operate/internal.h"
 
 #include "base/log.h"
@@ -163,7 +163,7 @@ static void on_timer(struct hf_timer *timer)
     const struct hf_rights_passwords *p = passwords_of(o);
 
     judge(o);
-    if (!o->is_awaited_known || p->level < HF_LEVEL_REVOCATION || o->password.n_writing != 0)
+    if (!o->is_awaited_known || p->level < HF_LEVEL_REVOCATION || p->state.is_replicated || o->password.n_writing != 0)
         return;
     if (o->awaited_index != 0 || hf_state_reported_index(o->state) < o->password.written_index) {
         o->env->timer_start(o->env, timer, LOOK_MS);
@@ -193,6 +193,7 @@ void hf_operate_password_on_setting(struct hf_operator *o, struct hf_slice name,
         hf_passwords_take(p, name, value);
         if (p->changed_index != before.changed_index || strcmp(p->cluster, before.cluster) != 0)
             hf_consensus_announce_users(o->consensus, hf_state_queued_index(o->state));
+        hf_operate_configured_look(o);
     }
     hf_operate_password_look(o);
 }
@@ -203,9 +204,10 @@ void hf_operate_password_was_set(struct hf_operator *o)
 {
     if (!is_in_use(o))
         return;
+    judge(o);
+    memcpy(o->configured.kept_hash, passwords_of(o)->own, sizeof o->configured.kept_hash);
     o->password.start_index = hf_consensus_last_index(o->consensus);
     if (hf_state_level(o->state) >= HF_LEVEL_REVOCATION && hf_consensus_leader(o->consensus) != 0) {
-        judge(o);
         o->password.n_setting++;
         submit(o, own_id(o), passwords_of(o)->own, HF_PASSWORDS_SET_NOW);
     }
@@ -216,7 +218,7 @@ bool hf_operate_password_is_pending(const struct hf_operator *o)
 {
     struct hf_consensus_status status;
 
-    if (!is_in_use(o) || is_registered(o))
+    if (!is_in_use(o) || hf_operate_has_one_password(o) || is_registered(o))
         return false;
     hf_consensus_status(o->consensus, &status);
     /* A new cluster reaches the level in a moment; one with older members does not. */

@@ -31,6 +31,7 @@
 #define ERR_CLOSING   "UNKNOWN outcome: this node is shutting down; settings of the cluster may have been changed"
 #define ERR_REVOKED                                                                                                    \
     "UNKNOWN outcome: requirepass is set, but the password is revoked; repeat this when there is a leader"
+#define ERR_FINALIZED  "UNKNOWN outcome: the upgrade was finalized while requirepass was being set; repeat the command"
 #define ERR_NO_SETTING "ERR settings of this node cannot be changed while it runs"
 /* Concurrent changes of one tenant on this node. They share a lane with those of operators. */
 #define TENANT_CHANGES_MAX 32u
@@ -45,7 +46,9 @@ struct change {
     uint32_t n_local;       /* pairs of this node, 0 before they are kept */
     struct hf_slice *local; /* the names of those pairs, and from n_pairs on their values; borrowed from the command */
     uint32_t n_keeping, n_pairs;
-    bool is_waiting, sets_password;
+    bool is_waiting;
+    bool replaces_passwords; /* cluster-requirepass stands for ACL SETUSER */
+    bool sets_password;      /* it has the requirepass of this node, during a hold */
     uint64_t deadline_ms;
 };
 
@@ -104,6 +107,11 @@ static const struct hf_rights_tenant *find_tenant(const struct hf_operator *o, u
     return realm != 0 && o->config.rights ? hf_tenants_of_realm(o->config.rights, realm) : NULL;
 }
 
+static bool is_password(const struct change *c, uint32_t i)
+{
+    return c->replaces_passwords && strcmp(c->names[i], "cluster-requirepass") == 0;
+}
+
 static bool is_applied(const struct change *c)
 {
     const struct hf_rights_tenant *tenant = find_tenant(c->o, c->realm);
@@ -111,7 +119,8 @@ static bool is_applied(const struct change *c)
     if (c->realm != 0)
         return tenant == NULL || strcmp(tenant->limits.events, c->values[0]) == 0;
     for (uint32_t i = 0; i < c->n; i++) {
-        if (!hf_slice_eq(hf_operate_known_value(c->o, c->names[i]), hf_slice_str(c->values[i])))
+        if (is_password(c, i) ? hf_state_reported_index(c->o->state) < c->op->index
+                              : !hf_slice_eq(hf_operate_known_value(c->o, c->names[i]), hf_slice_str(c->values[i])))
             return false;
     }
     return !c->sets_password || !hf_operate_password_is_pending(c->o);
@@ -131,7 +140,9 @@ static void look_at_waiting(struct hf_operator *o)
             are_any = true;
             continue;
         }
-        if (c->sets_password && o->config.rights && hf_rights_passwords(o->config.rights)->is_own_revoked)
+        if (c->sets_password && hf_operate_has_one_password(o))
+            hf_reply_error(&c->op->reply, ERR_FINALIZED);
+        else if (c->sets_password && o->config.rights && hf_rights_passwords(o->config.rights)->is_own_revoked)
             hf_reply_error(&c->op->reply, ERR_REVOKED);
         else
             hf_reply_ok(&c->op->reply);
@@ -157,11 +168,24 @@ static void begin_waiting(struct change *c)
 
 static hf_operate_cb on_written;
 
+/* value: '#' and a hash, or "" for no password. */
+static void write_password(struct change *c, const char *value)
+{
+    struct hf_slice words[] = {hf_slice_str("acl"), hf_slice_str("setuser"), hf_slice_str("default"),
+                               hf_slice_str("resetpass"), hf_slice_str(*value ? value : "nopass")};
+
+    hf_operate_submit(c->o, words, 5, on_written, c);
+}
+
 static void write_next(struct change *c)
 {
     char name[HF_SETTING_NAME_MAX + 1];
     struct hf_slice words[] = {hf_slice_str(HF_COMMAND_SETTING), {0}, hf_slice_str(c->values[c->n_written])};
 
+    if (is_password(c, c->n_written)) {
+        write_password(c, c->values[c->n_written]);
+        return;
+    }
     snprintf(name, sizeof name, HF_SETTING_CONFIG "%s", c->names[c->n_written]);
     words[1] = hf_slice_str(name);
     hf_operate_submit(c->o, words, 3, on_written, c);
@@ -332,6 +356,7 @@ static void set_pairs(struct hf_operator *o, struct hf_operation *op, const stru
     c->next = o->changes;
     o->changes = c;
     c->n_pairs = n;
+    c->replaces_passwords = hf_operate_has_one_password(o);
     c->local = hf_calloc(2 * (size_t)n + 1, sizeof *c->local);
     c->names = hf_calloc(n, sizeof *c->names);
     c->values = hf_calloc(n, sizeof *c->values);
@@ -372,6 +397,14 @@ static const char *find_refusal(const struct hf_operator *o, uint64_t realm, con
     return n_changes >= TENANT_CHANGES_MAX ? "TRYAGAIN this tenant has too many CONFIG SET commands in progress" : NULL;
 }
 
+/* requirepass is another name of cluster-requirepass, except while an upgrade is held. An empty state does not show
+ * which of the two applies, so there the command fails as one for the cluster does. */
+static void translate_password(const struct hf_operator *o, struct hf_slice *name)
+{
+    if (o->config.rights != NULL && hf_slice_is(*name, "requirepass") && !hf_operate_has_node_passwords(o))
+        *name = hf_slice_str("cluster-requirepass");
+}
+
 void hf_operate_config_set_pairs(void *data, struct hf_operation *op, const struct hf_slice *given_names,
                                  const struct hf_slice *given_values, uint32_t n)
 {
@@ -393,6 +426,7 @@ void hf_operate_config_set_pairs(void *data, struct hf_operation *op, const stru
     for (uint32_t i = 0; i < n && is_valid; i++) {
         names[i] = given_names[i];
         values[i] = given_values[i];
+        translate_password(o, &names[i]);
         is_valid = hf_operate_defaults_translate(&names[i], &values[i], &texts[i], err, sizeof err);
     }
     if (!is_valid || !o->settings->check(o->settings->data, names, values, n, is_cluster, err, sizeof err)) {

@@ -72,3 +72,9 @@ void hf_operate_submit(struct hf_operator *o, struct hf_slice *words, uint32_t n
     call.cb = on_common_reply;
     hf_lane_call(o->common_lane, NULL, &call);
 }
+
+bool hf_operate_is_definite(enum hf_outcome outcome)
+{
+    return outcome == HF_OUTCOME_REPLIED || outcome == HF_OUTCOME_TOO_LARGE || outcome == HF_OUTCOME_NEEDS_LEVEL ||
+           outcome == HF_OUTCOME_UNSUPPORTED;
+}

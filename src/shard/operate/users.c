@@ -1,8 +1,8 @@
 /* users.c: ACL files. ACL LOAD reads this node's file and logs all of it in one command. ACL SAVE writes the users of
  * the leader's state. A separate thread reads and writes the file.
  *
- * A cluster that has no users yet, as at its first start, takes those of the file with which a node was started. No
- * client is served before that, so `default` never has all permissions in between. */
+ * A cluster that has no users yet takes those of the file with which a node was started: through configured.c, or here
+ * while an upgrade is held. No client is served before that, so `default` never has all permissions in between. */
 #include "operate/internal.h"
 
 #include "base/log.h"
@@ -24,6 +24,7 @@ struct file_call {
     struct hf_operation *op;
     struct hf_job job;
     int rc;
+    bool is_parsed;
     struct hf_buf text, users, error; /* of the file; what it says; what is wrong with it */
 };
 
@@ -56,10 +57,12 @@ static void on_replaced(void *data, const struct hf_dispatch_req *req, struct hf
 {
     struct file_call *c = data;
 
-    if (error.len != 0)
+    if (error.len != 0) {
         hf_reply_errorf(&c->op->reply, "%.*s", (int)error.len, (const char *)error.ptr);
-    else
+    } else {
+        hf_operate_configured_load(c->o, hf_buf_slice(&c->users));
         hf_reply_ok(&c->op->reply);
+    }
     c->op->index = req->entry;
     c->op->term = req->term;
     end_call(c);
@@ -120,12 +123,15 @@ static void write_file(struct hf_job *job)
     struct file_call *c = job->data;
 
     c->rc = hf_fs_replace(c->o->env->fs, c->o->aclfile, hf_buf_slice(&c->text));
+    c->is_parsed = c->rc == 0 && hf_acl_file_read(hf_buf_slice(&c->text), &c->users, &c->error);
 }
 
 static void on_file_written(struct hf_job *job)
 {
     struct file_call *c = job->data;
 
+    if (c->is_parsed) /* otherwise the next start would take the saved users for edits, and undo later commands */
+        hf_operate_configured_load(c->o, hf_buf_slice(&c->users));
     if (c->rc == 0)
         hf_reply_ok(&c->op->reply);
     else
@@ -219,17 +225,10 @@ static void on_refused(struct hf_operator *o, struct hf_slice error)
         serve(o);
 }
 
-/* Reports whether a failure is about the command itself. DENIED means that the cluster has users already. */
-static bool is_definite(enum hf_outcome outcome)
-{
-    return outcome == HF_OUTCOME_REPLIED || outcome == HF_OUTCOME_TOO_LARGE || outcome == HF_OUTCOME_NEEDS_LEVEL ||
-           outcome == HF_OUTCOME_UNSUPPORTED;
-}
-
 static void on_imported(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
 {
     struct hf_operator *o = data;
-    bool is_refused = error.len != 0 && is_definite(req->outcome);
+    bool is_refused = error.len != 0 && hf_operate_is_definite(req->outcome);
 
     o->are_users_there = error.len == 0;
     if (is_refused)
@@ -237,7 +236,7 @@ static void on_imported(void *data, const struct hf_dispatch_req *req, struct hf
     o->env->timer_start(o->env, &o->first_users_timer, is_refused ? LEVEL_LOOK_MS : TRY_AGAIN_MS);
 }
 
-/* Editing the file and restarting changes nothing, which somebody who comes from Redis does not expect. */
+/* A restart does not undo the commands that have changed users, which it would in Redis. */
 static void compare_with_file(struct hf_operator *o)
 {
     if (o->first_users.len != 0 && hf_rights_differ(o->config.rights, hf_buf_slice(&o->first_users)))
@@ -275,16 +274,17 @@ static bool knows_default_user(const struct hf_operator *o)
 /* Until this node knows of users, its file's or others, and has caught up with the leader. */
 static void look_at_users(struct hf_operator *o)
 {
-    if (o->first_users.len == 0 || hf_rights_has_users(o->config.rights)) {
+    if (o->first_users.len == 0 || hf_rights_has_users(o->config.rights) || !hf_operate_has_node_passwords(o)) {
         bool is_behind = o->config.rights != NULL && hf_state_reported_index(o->state) < o->leader_index;
+        bool is_pending = hf_operate_configured_is_pending(o);
 
         if (is_behind && o->leaders_default.len == 0 && !o->has_leader_no_users) {
             submit(o, "acl", "getuser", hf_slice_str("default"), on_default_user, o);
             return;
         }
-        if (!is_behind)
+        if (!is_behind && !is_pending)
             compare_with_file(o);
-        if ((!is_behind || knows_default_user(o)) && !hf_operate_password_is_pending(o))
+        if ((!is_behind || knows_default_user(o)) && !is_pending && !hf_operate_password_is_pending(o))
             serve(o);
         if (!o->is_serving || o->first_users.len != 0)
             o->env->timer_start(o->env, &o->first_users_timer, TRY_AGAIN_MS);

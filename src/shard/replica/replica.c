@@ -1147,6 +1147,11 @@ struct hf_compaction *hf_replica_compaction(struct hf_replica *node)
     return node->compaction;
 }
 
+struct hf_operator *hf_replica_operator(struct hf_replica *node)
+{
+    return node->operator;
+}
+
 struct hf_scrub *hf_replica_scrub(struct hf_replica *node)
 {
     return node->scrub;

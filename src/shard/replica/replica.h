@@ -97,6 +97,7 @@ struct hf_compaction *hf_replica_compaction(struct hf_replica *node);
 struct hf_space *hf_replica_space(struct hf_replica *node);
 struct hf_integrity *hf_replica_integrity(struct hf_replica *node);
 struct hf_scrub *hf_replica_scrub(struct hf_replica *node);
+struct hf_operator *hf_replica_operator(struct hf_replica *node);
 /* Returns this node's status as one hf_malloc'ed block that includes its strings. The caller frees it. */
 struct hf_node_status *hf_replica_status_new(struct hf_replica *node);
 

@@ -15,7 +15,7 @@
 static const char *const names[] = {"identity", "CURRENT",  "lock",        "restored",  "settings",   "ballast",
                                     "offline",  "state-",   "incoming",    "copy-",     "restore.db", "repairs",
                                     "damaged",  "scrubbed", "unconfirmed", "backed-up", "discard",    "split-check",
-                                    "disputed", "choice",   "ancestors"};
+                                    "disputed", "choice",   "ancestors",   "configured"};
 
 static bool is_of_node(const char *name)
 {

@@ -11,6 +11,7 @@
 #include "command/tenant_events.h"
 #include "common/common.h"
 #include "config/config.h"
+#include "coord/configure.h"
 #include "coord/edit.h"
 #include "coord/once.h"
 #include "group/ops.h"
@@ -492,6 +493,14 @@ static void user_names(struct hf_renderer *r)
 {
     while (has_more(r))
         render_layout(r, "n _b");
+}
+
+/* The hashes of passwords are omitted, as in the rules. */
+static void configured_names(struct hf_renderer *r)
+{
+    render_layout(r, "_c _b _c _b");
+    while (has_more(r))
+        render_layout(r, "n _b _b");
 }
 
 static void victims(struct hf_renderer *r)
@@ -1064,6 +1073,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_ACL_SETUSER] = ROW("$ n %", 0, rules),
     [HF_OP_ACL_DELUSER] = ROW("$ *n"),
     [HF_OP_USERS] = ROW("ACL LOAD %", 1, user_names, HF_RENDER_BY_NODE),
+    [HF_OP_CONFIGURE] = ROW("$ %", 0, configured_names, HF_RENDER_BY_NODE),
     [HF_OP_SUBSCRIBERS] = ROW("$ uuu +cwb", .flags = BOOKKEEPING),
     [HF_OP_CLIENT_PAUSE] = ROW("$ i @0=WRITE|ALL", 1),
     [HF_OP_CLIENT_UNPAUSE] = ROW("$"),

@@ -342,8 +342,7 @@ static void merge_edit(const struct hf_setup_settings *base, const struct hf_set
 
     if (hf_setup_is_same(x, y))
         return;
-    /* All machines must have the password of the directory, which the printed commands use. */
-    if (hf_setup_is_same(y, hf_setup_find(base, x->name)) && !(y && strcmp(x->name, "requirepass") == 0)) {
+    if (hf_setup_is_same(y, hf_setup_find(base, x->name))) {
         hf_setup_put(next, x);
         hf_tool_error("%s is kept as it was on this machine", x->name);
     } else {
