@@ -421,8 +421,8 @@ START_TEST(test_a_write_from_before_the_level_rose_is_unknown)
 
     outcomes_drop_replies(f);
     outcomes_send(s, 0, "APPEND k a", &a[0]);
-    ck_assert_str_eq(story_askf(s, 1, "_level %d", HF_LEVEL_MAX), "8");
-    story_until(s, 1, has_level(s, HF_LEVEL_MAX));
+    ck_assert_str_eq(story_askf(s, 1, "_level %d", HF_LEVEL_MARKS), "8");
+    story_until(s, 1, has_level(s, HF_LEVEL_MARKS));
     outcomes_send(s, 0, "APPEND k b", &a[1]);
     outcomes_drop_calls(f);
     outcomes_send(s, 0, "APPEND k c", &a[2]);
@@ -445,7 +445,7 @@ START_TEST(test_a_leader_whose_level_lags_marks_the_write)
     ck_assert_str_eq(story_ask(s, 0, "INCR n"), "1");
     story_hang(s, l, "hf-state", 1000);
     story_send(s, 1, "_level 8", &level);
-    story_until(s, 1, hf_state_level(state_of(f)) == HF_LEVEL_MAX);
+    story_until(s, 1, hf_state_level(state_of(f)) == HF_LEVEL_MARKS);
     before = outcomes_last(l);
     outcomes_send(s, 0, "INCR n", &a);
     ck_assert(outcomes_last(l) == before + 1 && hf_state_level(state_of(l)) == HF_LEVEL_AUTOMATIC);

@@ -1,6 +1,6 @@
-/* level.h: how far the feature level rises without an operator. An upgrade is held at HF_LEVEL_AUTOMATIC, where the
- * previous release can still run the nodes, until `holdfast upgrade finalize` (R800). The hold stores nothing: it
- * follows from the level of the state. */
+/* level.h: how far the feature level rises without an operator. From HF_LEVEL_AUTOMATIC on, an upgraded cluster keeps
+ * its level, so that the previous release can still run the nodes, until `holdfast upgrade finalize` (R800). The hold
+ * stores nothing: it follows from the level of the state. */
 #ifndef HF_ENTRY_LEVEL_H
 #define HF_ENTRY_LEVEL_H
 

@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "base/names.h"
 #include "base/util.h"
-#include "entry/entry.h"
 #include "tool/archive_status.h"
 #include "tool/follow_status.h"
 #include "tool/info.h"
@@ -759,13 +758,17 @@ static void report_site(const struct survey *s, struct hf_buf *json)
     hf_site_report(&site, json);
 }
 
-/* A leader of the previous release reports no hold, and a follower that lags may report one that has ended. */
+/* Returns a held node of the newest release, or NULL. A node of an earlier release reports no hold at its own level,
+ * and a follower that lags may report one that has ended. */
 static const struct node *find_held(const struct survey *s)
 {
+    const struct node *held = NULL;
+
     for (const struct node *node = s->nodes; node < s->nodes + s->n; node++)
-        if (node->is_held && (!s->leader || node->level == s->leader->level))
-            return node;
-    return NULL;
+        if (node->is_held && (!s->leader || node->level == s->leader->level) &&
+            (!held || node->level_supported > held->level_supported))
+            held = node;
+    return held;
 }
 
 /* Scripts search the output for "feature level N", so this line avoids those words. */
@@ -1037,18 +1040,22 @@ static int report_shards(struct hf_tool *tool, struct survey *first, struct hf_b
 {
     struct hf_shard_view view;
     struct hf_site_status site = {0};
-    bool is_healthy = true, has_held = false, has_finalized = false;
+    uint64_t lowest_held_level = UINT64_MAX, highest_level = 0;
+    bool is_healthy = true;
 
     hf_shard_view_sample(&view, tool, first->lister, first->listing);
     first->listing = NULL;
     for (uint32_t k = 0; k < view.now->n_shards; k++) {
         struct survey *s = view.now->n_shards > 1 ? survey_shard(tool, first, view.now, k) : first;
+        const struct node *held = find_held(s);
         int code = exit_code_of(s);
 
         is_healthy &= code == HF_TOOL_OK;
         hf_site_add(&site, s->leader && s != first ? s->info : NULL);
-        has_held |= find_held(s) != NULL;
-        has_finalized |= s->leader && s->leader->level > HF_LEVEL_AUTOMATIC && !s->leader->is_held;
+        if (held && held->level < lowest_held_level)
+            lowest_held_level = held->level;
+        if (s->leader && s->leader->level > highest_level)
+            highest_level = s->leader->level;
         if (json) {
             if (k == 0)
                 put_json(json, s);
@@ -1072,7 +1079,7 @@ static int report_shards(struct hf_tool *tool, struct survey *first, struct hf_b
         hf_shard_view_put_cluster(&view, json);
     } else {
         hf_shard_view_print(&view);
-        if (has_held && has_finalized)
+        if (highest_level > lowest_held_level)
             printf("warning: the upgrade is finalized in only some shards; run holdfast upgrade finalize again\n");
     }
     hf_site_report(&site, json);

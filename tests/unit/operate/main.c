@@ -1298,6 +1298,21 @@ START_TEST(test_r800_an_upgraded_cluster_stays_at_the_automatic_level)
 }
 END_TEST
 
+START_TEST(test_r800_a_finalized_cluster_keeps_its_level_in_the_next_upgrade)
+{
+    lead_upgraded_members(HF_LEVEL_MAX - 1);
+    test_env_pass(&te, 60000);
+    consensus.members_level = HF_LEVEL_MAX - 1;
+    finalize("ERR a member of this shard is down or runs an earlier release");
+    ck_assert_uint_eq(n_proposed, 0);
+    consensus.members_level = HF_LEVEL_MAX;
+    ops->finalize(ops->data, fresh(&rq[0]));
+    ck_assert_uint_eq(proposed_level, HF_LEVEL_MAX);
+    end_proposal(HF_FATE_APPLIED);
+    end();
+}
+END_TEST
+
 START_TEST(test_r801_a_leader_that_replays_its_log_is_not_a_new_cluster)
 {
     lead_upgraded_members(1);
@@ -1428,6 +1443,7 @@ int main(void)
     tcase_add_test(t, test_r207_a_new_leader_applies_a_split_before_it_raises_the_level);
     tcase_add_test(t, test_level_waits_for_all_members_and_never_passes_ours);
     tcase_add_test(t, test_r800_an_upgraded_cluster_stays_at_the_automatic_level);
+    tcase_add_test(t, test_r800_a_finalized_cluster_keeps_its_level_in_the_next_upgrade);
     tcase_add_test(t, test_r801_a_leader_that_replays_its_log_is_not_a_new_cluster);
     tcase_add_test(t, test_r802_finalize_needs_every_member_and_has_no_later_effect);
     tcase_add_test(t, test_finalize_reports_the_fate_of_its_entry);

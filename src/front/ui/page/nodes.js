@@ -50,15 +50,16 @@ export function node_problems(name, told, infos) {
     return found;
 }
 
-/* `infos` has the INFO of any nodes. Those of the previous release do not report the hold. */
+/* `infos` has the INFO of any nodes. Those of an earlier release do not report a hold at their own level. */
 export function upgrade_problems(infos) {
     const held = infos.find((info) => info.upgrade_held === '1');
 
     if (!held) return [];
+    const newest = Math.max(...infos.map((info) => Number(info.feature_level_supported ?? 0)));
     const text = infos.some((info) => Number(info.feature_level) > Number(held.feature_level))
         ? 'The upgrade is finalized on only some nodes. If that remains so, run holdfast upgrade finalize again.'
         : `The upgrade is held at feature level ${held.feature_level}, so nodes can return to the previous release. ` +
-          `To enable level ${held.feature_level_supported}, upgrade all nodes and run holdfast upgrade finalize.`;
+          `To enable level ${newest}, upgrade all nodes and run holdfast upgrade finalize.`;
 
     return [['warn', text]];
 }
