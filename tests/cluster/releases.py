@@ -21,7 +21,7 @@ if os.environ.get("HOLDFAST_LONG"):
     RELEASES = {1: "675e5cabe0c956003f9245476c8d7dffc6a922dc", 2: "d72157b", **RELEASES}
 LAST_LEVEL = max(RELEASES)
 NEW_LEVEL = 9
-HELD_LEVEL = 7  # an upgrade rises to it without a command
+AUTOMATIC_LEVEL = 7  # an upgrade rises to it without a command
 # Scripts can observe the address of Lua's memory, which AddressSanitizer moves (src/machine/script/memory.c).
 # Nodes with different addresses refuse each other, so every cluster of mixed releases needs this.
 ASAN_ADDRESS = "-DFIXED_ADDRESS=0x200000000000"
@@ -118,7 +118,7 @@ def level(node):
 
 def level_after_upgrade(old):
     """Level 1 is also that of an empty state, so it is not held."""
-    return NEW_LEVEL if old == 1 else max(old, HELD_LEVEL)
+    return NEW_LEVEL if old == 1 else max(old, AUTOMATIC_LEVEL)
 
 
 def finalize(nodes):

@@ -125,8 +125,8 @@ def test_each_shard_counts_its_own_log():
         assert {node.info("archive")["archive_other_writer"] for node in (first, second)} == {"0"}
 
 
-def test_the_previous_release_reads_and_continues_the_log():
-    old = releases.old_server(releases.LAST_LEVEL)
+def test_release_0_5_0_reads_and_continues_the_log():
+    old = releases.old_server(7)
     with Directory() as store, Cluster(1, binary=old) as c:
         node = c.leader()
         history = start_archive(c, store)
@@ -138,7 +138,7 @@ def test_the_previous_release_reads_and_continues_the_log():
             write(node, 17 if options else 1)
             wait_for("the base", lambda: len(store.names(f"{history}/base/")) == before + bool(options))
         wait_archived(c)
-        subprocess.run([releases.old_tool(releases.LAST_LEVEL), "archive", "verify", store.url], check=True,
+        subprocess.run([releases.old_tool(7), "archive", "verify", store.url], check=True,
                        stdout=subprocess.DEVNULL, env={"TMPDIR": store.scratch}, timeout=4 * PATIENCE)
 
 

@@ -10,7 +10,7 @@ import subprocess
 import tiers
 from harness import HOLDFASTD, Cluster, Load, Node, at, run_tests, tool, wait_for
 from kafka_wire import Kafka, batch
-from releases import LAST_LEVEL, old_server
+from releases import old_server
 from replies import error_of
 from shards import Machine
 from sites import Sites
@@ -224,8 +224,8 @@ def test_one_mistake_does_not_reach_production():
     mistakes(None)
 
 
-def test_the_previous_release_refuses_a_drill():
-    mistakes(old_server(LAST_LEVEL))
+def test_release_0_5_0_refuses_a_drill():
+    mistakes(old_server(7))
 
 
 if __name__ == "__main__":

@@ -389,14 +389,14 @@ def test_a_copy_of_a_link_is_refused():
     assert app.run("sqlite3", "saved.db", query, preload=False).stdout == "7\n"
 
 
-def test_links_are_shared_with_the_last_release():
+def test_links_are_shared_with_release_0_5_0():
     app, query = App(), "SELECT n FROM t"
-    app.tool("database", "link", app.name, "before.db", program=old_tool(LAST_LEVEL))
+    app.tool("database", "link", app.name, "before.db", program=old_tool(7))
     app.run("cp", "before.db", "copied.db")
     assert app.run("sqlite3", "copied.db", query).stdout == "7\n"
     app.tool("database", "link", app.name, "new.db")
-    app.tool("database", "link", app.name, "after.db", program=old_tool(LAST_LEVEL))
-    for library in LIBRARY, old_library(LAST_LEVEL):
+    app.tool("database", "link", app.name, "after.db", program=old_tool(7))
+    for library in LIBRARY, old_library(7):
         for path in "before.db", "copied.db", "new.db", "after.db":
             assert app.run("sqlite3", path, query, LD_PRELOAD=":".join([*sanitizers(), library])).stdout == "7\n"
 

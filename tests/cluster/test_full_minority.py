@@ -6,7 +6,7 @@ from clusters import MIB
 from harness import HOLDFASTD, Cluster, Load, at, only_in_full, run_tests, tool, wait_for
 from kafka_wire import Kafka
 from logins import ALL, verdicts
-from releases import LAST_LEVEL, old_server
+from releases import old_server
 from replies import connect_as, error_if_any, error_of
 from shards import Machines
 from small_disks import fill, on_disks
@@ -242,9 +242,9 @@ def test_deleting_data_brings_back_the_node_with_a_smaller_disk():
 
 
 def test_a_held_upgrade():
-    """A voter of the previous release cannot stop following, but it can be part of the majority."""
+    """A voter of 0.5.0 cannot stop following, but it can be part of the majority."""
     only_in_full()
-    c = Cluster(3, OPTIONS, binary=old_server(LAST_LEVEL))
+    c = Cluster(3, OPTIONS, binary=old_server(7))
     leader, new, old = c.nodes
     with on_disks(c, {new.dir: 200, old.dir: 200}):
         for node in leader, new:

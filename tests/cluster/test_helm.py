@@ -15,7 +15,7 @@ import sys
 from extension import PYTHON
 from harness import CLEAN, HOLDFASTD, PATIENCE, Skip, run_tests, wait_for
 from kubelet import ZONES, Kubernetes, isolate, programs
-from releases import HELD_LEVEL, LAST_LEVEL, RELEASES, TOP, old_server
+from releases import LAST_LEVEL, RELEASES, TOP, old_server
 from shells import TOOL
 from stores import BUCKET, KEY, SECRET, Minio
 
@@ -128,12 +128,13 @@ class Namespace:
 
 
 def with_last_release(ns):
+    """Its image lacks kubectl here, so the jobs need another one."""
     ns.cluster.images["holdfast:last"] = programs(old_server(LAST_LEVEL))
     return {"image": {"tag": "last"}, "hooks": {"image": IMAGE}}
 
 
 def check_held(ns, pod=f"{NAME}-0"):
-    assert f"feature_level:{HELD_LEVEL}" in ns.holdfast("cli", "INFO", "members", pod=pod).split()
+    assert f"feature_level:{LAST_LEVEL}" in ns.holdfast("cli", "INFO", "members", pod=pod).split()
 
 
 def test_upgrade_and_rollback_stop_one_voter_at_a_time_and_do_not_finalize():
@@ -346,7 +347,7 @@ def test_the_manifests_replace_those_of_the_last_release():
     with Namespace("manifests") as ns:
         with_last_release(ns)
         former = ns.run("git", "-C", TOP, "show", f"{RELEASES[LAST_LEVEL]}:deploy/kubernetes/holdfast.yaml")
-        ns.kubectl("apply", "-f", "-", text=former.replace("image: holdfast", "image: holdfast:last"))
+        ns.kubectl("apply", "-f", "-", text=former.replace("holdfast:latest", "holdfast:last"))
         ns.run(f"{folder}/rollout", "-n", ns.name)
         assert ns.run(TOOL, "cli", "--server", f"holdfast-0.holdfast-nodes.{ns.name}.svc:7379", "-a",
                       "secret", "SET", "k", "v") == "OK"

@@ -14,7 +14,7 @@ from failovers import (PATIENT, Counter, Script, Writing, by_label, counters, fa
 from harness import HOLDFASTD, PATIENCE, Cluster, ReplyError, Skip, free_ports, only_in_full, run_tests, wait_for
 from hrana_wire import Stream
 from relay import Relays
-from releases import HELD_LEVEL, LAST_LEVEL, finalize, level, old_server
+from releases import finalize, level, old_server
 from replies import outcome
 from shards import Sharded
 
@@ -271,7 +271,7 @@ class Doubting(Counter):
 
 
 def test_a_held_upgrade():
-    """Beside the last release, a write runs at most once. Its outcome is known from the next feature level on."""
+    """Beside 0.5.0, a write runs at most once. Its outcome is known from feature level 8 on."""
     only_in_full()
 
     def upgrade(node):
@@ -279,12 +279,12 @@ def test_a_held_upgrade():
         node.binary = HOLDFASTD
         node.start().wait_ready()
 
-    with relayed(Cluster(3, PATIENT, binary=old_server(LAST_LEVEL))) as (c, relays):
+    with relayed(Cluster(3, PATIENT, binary=old_server(7))) as (c, relays):
         doubting = counters(20, [Doubting], tolerated=["UNKNOWN"])
         for node in c.nodes:
             upgrade(node)
             at_followers(c, relays, doubting)
-            assert {level(node) for node in c.nodes} == {HELD_LEVEL}
+            assert {level(node) for node in c.nodes} == {7}
         assert {cause for node in c.nodes for cause in by_label(node, "unknown_replies_total")} == {"level"}
 
         clients = counters(20)

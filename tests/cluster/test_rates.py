@@ -11,7 +11,7 @@ from harness import HOLDFASTD, Cluster, at, run_tests, tool, wait_for
 from hrana_wire import Stream
 from kafka_clients import HEARTBEAT, Login, fetch_values, offsets_of
 from kafka_wire import FETCH, PRODUCE, batch
-from releases import HELD_LEVEL, level, old_server
+from releases import AUTOMATIC_LEVEL, level, old_server
 from replies import error_of
 
 BULK = b"x" * 20000
@@ -159,7 +159,7 @@ def test_limits_are_refused_until_all_members_are_upgraded():
         old.binary = HOLDFASTD
         old.start()
         c.settle()
-        wait_for("the new level", lambda: level(new) == HELD_LEVEL)
+        wait_for("the new level", lambda: level(new) == AUTOMATIC_LEVEL)
         assert new.call("ACL", "LOAD") == "OK" and LIMITED in users(old)
 
 

@@ -7,7 +7,7 @@ import struct
 import threading
 
 from harness import HOLDFASTD, Cluster, ReplyError, run_tests, wait_for
-from releases import HELD_LEVEL, level, old_server
+from releases import AUTOMATIC_LEVEL, level, old_server
 from replies import answer, checked_pipeline, error_of, new_user, pipeline, write_all
 
 ENDLESS = "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x FROM c) SELECT x FROM c WHERE x = 0"
@@ -306,7 +306,7 @@ def test_an_upgrade_enables_named_databases_and_their_writes_survive_a_failover(
         assert old.stop() == 0
         old.binary = HOLDFASTD
         old.start().wait_ready()
-        wait_for("the level", lambda: all(level(node) == HELD_LEVEL for node in c.nodes))
+        wait_for("the level", lambda: all(level(node) == AUTOMATIC_LEVEL for node in c.nodes))
 
         leader, followers = c.leader(), c.followers()
         names = ["a", "b", "c", "held"]

@@ -6,7 +6,7 @@ import pathlib
 
 from clusters import MIB, SHIM, ShimCluster
 from harness import HOLDFASTD, Cluster, at, run_tests, tool, wait_for
-from releases import LAST_LEVEL, NEW_LEVEL, level, old_server
+from releases import NEW_LEVEL, level, old_server
 from replies import as_map, checked_pipeline, error_of, new_user, outcome, pipeline, rows
 from shards import Sharded
 from tenants import create, info, login, name_in
@@ -132,10 +132,10 @@ def test_a_cluster_without_tenants_has_one_threshold():
         wait_for("the refusal", lambda: outcome(root, *KEYS[0]).startswith("NOSPACE"))
 
 
-def test_a_held_upgrade_refuses_everyone():
+def test_an_upgrade_held_at_level_7_refuses_everyone():
     c = ShimCluster(1, OPTIONS)
     node = c.nodes[0]
-    node.binary = old_server(LAST_LEVEL)
+    node.binary = old_server(7)
     with c:
         tenant(c.settle(), "small", 0)
         assert node.stop() == 0

@@ -12,7 +12,7 @@ from hrana_wire import Stream
 from kafka_clients import (ALTER, BROKER, COMMIT, DESCRIBE, HEARTBEAT, JOIN, SYNC, TOPIC, TRANSACTIONAL, Producer, ask,
                            create, new)
 from kafka_wire import API_VERSIONS, INIT_PRODUCER_ID, Kafka, batch
-from releases import HELD_LEVEL, finalize, for_each_release, level, levels_from, old_server, old_tool
+from releases import finalize, for_each_release, level, level_after_upgrade, levels_from, old_server, old_tool
 from replies import checked_pipeline, error_of, rows
 from stores import BUCKET, KEY, SECRET
 from tenant_data import CHANGED, FAR_SECONDS, KEYS, OPTIONS as TENANT_OPTIONS, Tenant
@@ -153,9 +153,9 @@ def lead(c, node):
     assert c.settle() is node
 
 
-def wait_held_level(c):
+def wait_held_level(c, old):
     c.settle()
-    assert all(level(node) == HELD_LEVEL for node in c.nodes)
+    assert all(level(node) == level_after_upgrade(old) for node in c.nodes)
 
 
 def rolling_upgrade(store, old):
@@ -181,7 +181,7 @@ def rolling_upgrade(store, old):
         for node in c.nodes:
             assert level(node) == old
             restart_as(node, HOLDFASTD)
-        wait_held_level(c)
+        wait_held_level(c, old)
         lead(c, third)
         content.step(second)
         take_base(c)
@@ -216,7 +216,7 @@ def test_the_new_release_applies_the_journal_of_the_old_one(old):
         for node in c.nodes:
             node.binary = HOLDFASTD
             node.start()
-        wait_held_level(c)
+        wait_held_level(c, old)
         content.step(c.followers()[0])
         finalize(c.nodes)
         content.step(c.leader())
@@ -242,7 +242,7 @@ def test_a_backup_and_an_archive_of_the_old_release_are_restored(old):
             node.kill()
             node.dir = f"{c.dir}/{name}"
             node.start()
-            wait_held_level(c)
+            wait_held_level(c, old)
             content.check(node)
             wait_archived(c)  # the new history needs a base before the upgrade can be finalized
             finalize(c.nodes)
@@ -282,7 +282,7 @@ def test_keys_in_sorted_runs_of_the_old_release_expire(old):
         assert int(in_table) < len(names(far)), "no sorted run has a key that expires"
         node.binary = HOLDFASTD
         node.start()
-        wait_held_level(c)
+        wait_held_level(c, old)
         node.call("HF.LEASE", "REVOKE", leases[leased])
         wait_deleted(soon, leased)
         finalize(c.nodes)
@@ -312,7 +312,7 @@ def test_the_settings_of_topics_wait_for_the_new_level():
         c.same_digest()
 
         restart_as(old_node, HOLDFASTD)
-        wait_held_level(c)
+        wait_held_level(c, 5)
         lead(c, new_node)
         wait_for("the default", lambda: old_node.call("CONFIG", "GET", "log.retention.ms")[1] == b"-1")
         k = Kafka(old_node.kafka_port)

@@ -12,7 +12,7 @@ import subprocess
 
 from archives import Directory, status
 from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, Cluster, at, need_crash_points, run_tests, tool, wait_for
-from releases import LAST_LEVEL, NEW_LEVEL, level, old_server, old_tool
+from releases import AUTOMATIC_LEVEL, LAST_LEVEL, NEW_LEVEL, level, old_server, old_tool
 from replies import outcome, rows
 from shards import Machines, Sharded
 from tenant_data import KEYS, OPTIONS, Tenant
@@ -210,16 +210,26 @@ def test_r800_a_split_keeps_the_hold():
                 content.check(node)
 
 
-def test_r804_a_script_does_not_know_new_commands_during_the_hold():
-    script = "local reply = redis.pcall(unpack(ARGV)) return redis.call('RPUSH', KEYS[1], reply.err)"
-    with old_cluster(voters=2) as c:
-        old, new = c.nodes
+def scripts_get_the_same_errors(old):
+    """Each command gets one argument, which few accept."""
+    script = ("local reply = redis.pcall(unpack(ARGV)) "
+              "return redis.call('RPUSH', KEYS[1], type(reply) == 'table' and reply.err or '')")
+    with old_cluster(voters=2, old=old) as c:
+        new = c.nodes[1]
         change_release(c, [new], HOLDFASTD)
-        added = set(new.call("COMMAND", "LIST")) - set(old.call("COMMAND", "LIST"))
-        assert b"hf.upgrade|finalize" in added
-        for name in added:
-            new.call("EVAL", script, 1, "errors", *name.split(b"|"))
+        names = new.call("COMMAND", "LIST")
+        for name in names:
+            new.call("EVAL", script, 1, "errors", *name.split(b"|"), "other")
+        assert new.call("LLEN", "errors") == len(names)
         c.same_digests()
+
+
+def test_r804_a_script_does_not_know_new_commands_during_the_hold():
+    scripts_get_the_same_errors(LAST_LEVEL)
+
+
+def test_r804_a_script_does_not_know_the_commands_of_level_8_at_level_7():
+    scripts_get_the_same_errors(7)
 
 
 def test_status_shows_the_hold_and_finalize_ends_it():
@@ -287,6 +297,8 @@ def test_finalize_is_repeated_after_a_failure_at_each_step():
         first, second = c.nodes
         change_release(c, [second], HOLDFASTD)
         refuse("node a runs an earlier release", *FINALIZE, *at(second))
+        report = succeed("status", *at(first))
+        assert "upgrade: held" in report and "only some shards" not in report, report
         assert levels(c) == [LAST_LEVEL] * 2
         change_release(c, [first], HOLDFASTD)
         start_archive(c, store)
@@ -342,12 +354,36 @@ def test_finalize_reports_an_unknown_outcome_when_the_leader_dies():
 
 
 def test_an_earlier_level_rises_to_the_hold():
-    with old_cluster(shards=2, old=LAST_LEVEL - 1) as c:
+    with old_cluster(shards=2, old=AUTOMATIC_LEVEL - 1) as c:
         change_release(c, c.nodes, HOLDFASTD)
-        wait_for("the level", lambda: levels(c) == [LAST_LEVEL] * 2)
+        wait_for("the level", lambda: levels(c) == [AUTOMATIC_LEVEL] * 2)
         crash_and_start(c, HOLDFASTD)  # a leader raises the level at its election
-        change_release(c, c.nodes, old_server(LAST_LEVEL))
-        assert levels(c) == [LAST_LEVEL] * 2
+        change_release(c, c.nodes, old_server(AUTOMATIC_LEVEL))
+        assert levels(c) == [AUTOMATIC_LEVEL] * 2
+
+
+def test_a_hold_of_the_last_release_continues_and_ends_in_one_step():
+    with old_cluster(voters=2, old=7) as c:
+        first, second = c.nodes
+        change_release(c, [first], old_server(LAST_LEVEL))
+        change_release(c, [second], HOLDFASTD)
+        assert f"held at level 7; 1 of 2 nodes support level {NEW_LEVEL}" in succeed("status", *at(first))
+        refuse("node a runs an earlier release", *FINALIZE, *at(second))
+        change_release(c, [first], HOLDFASTD)
+        assert levels(c) == [7] * 2
+        succeed(*FINALIZE, *at(first))
+        assert levels(c) == [NEW_LEVEL] * 2
+        assert first.info("stats")["apply_steps"] == "0"  # R821
+
+
+def test_the_tool_of_the_last_release_finalizes_and_the_limit_of_steps_stays():
+    with old_cluster(shards=2) as c:
+        c.call("HF.TENANT", "CREATE", "a", "password")
+        before = c.nodes[0].info("stats")["apply_steps"]
+        change_release(c, c.nodes, HOLDFASTD)
+        run_old(*FINALIZE, *at(c.nodes[0]))
+        assert levels(c) == [NEW_LEVEL] * 2
+        assert c.nodes[0].info("stats")["apply_steps"] == before != "0"
 
 
 def test_a_new_cluster_needs_no_command():

@@ -12,8 +12,8 @@ from archives import Directory, status
 from extension import Program, uri
 from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, at, run_tests, wait_for
 from load import Load
-from releases import (ELECTION_TIMEOUT_MS, HELD_LEVEL, NEW_LEVEL, PATIENT, finalize, for_each_release, level,
-                      levels_from, old_library, old_server, old_tool)
+from releases import (AUTOMATIC_LEVEL, ELECTION_TIMEOUT_MS, NEW_LEVEL, PATIENT, finalize, for_each_release, level,
+                      level_after_upgrade, levels_from, old_library, old_server, old_tool)
 from replies import error_of, rows
 from shards import Machines, Sharded, format_slots, parse_slots, slot_of
 from tenant_data import OPTIONS, Tenant
@@ -67,6 +67,11 @@ def wait_levels(c, *expected):
         wait_for(f"the levels {expected}", lambda: levels() == [{n} for n in expected], every=0.1)
     except AssertionError as e:
         raise AssertionError(f"{e}: {levels()}") from None
+
+
+def wait_held(c, old):
+    """For two shards that were upgraded from this level."""
+    wait_levels(c, *[level_after_upgrade(old)] * 2)
 
 
 def wait_linked(c):
@@ -137,7 +142,7 @@ class Content:
         for tenant, members in self.homes(c):
             tenant.make_runs(members)
 
-    def check_restored(self, n, source, expected_level=HELD_LEVEL):
+    def check_restored(self, n, source, expected_level):
         """This release restores the current content as n shards, which reach this level and accept writes."""
         c = Machines(1, processes=n, extra=OPTIONS).with_kafka()
         machine = c.machines[0]
@@ -208,7 +213,7 @@ def rolling_upgrade_under_load(old):
             if old < LEVEL_OF_TENANTS:
                 refuse("upgrade", "tenant", "create", "early", *at(first))
             change_release(machine, HOLDFASTD)
-        wait_levels(c, HELD_LEVEL, HELD_LEVEL)
+        wait_held(c, old)
         wait_linked(c)
         content.add_realms(c)
         content.step(c, third.nodes[1])
@@ -233,7 +238,7 @@ def rolling_upgrade_under_load(old):
 
 
 def each_shard_raises_its_level_and_shard_0_is_last(old):
-    """R207. Each shard has one voter, so it rises to HELD_LEVEL as soon as that node is upgraded."""
+    """R207. Each shard has one voter, so it rises to AUTOMATIC_LEVEL as soon as that node is upgraded."""
     def change_release(node, binary):
         assert node.stop() == 0
         node.binary = binary
@@ -252,7 +257,7 @@ def each_shard_raises_its_level_and_shard_0_is_last(old):
         content = Content(c)
         first, second, third = *c.nodes, c.add_idle("a")
         change_release(second, HOLDFASTD)
-        wait_levels(c, old, HELD_LEVEL)
+        wait_levels(c, old, AUTOMATIC_LEVEL)
         assert second.call("HF.SESSION", "CLOSE", second.call("HF.SESSION", "OPEN")) == 1
         refuse("upgrade", "tenant", "create", name_in(c, 1), *at(second))
         subscriber = second.conn()
@@ -264,24 +269,24 @@ def each_shard_raises_its_level_and_shard_0_is_last(old):
         for node in first, second:
             assert "upgrade it first" in error_of(node, "HF.SHARD", "ASSIGN", third.name, 1)
         c.split(parent=0, nodes=[third])
-        wait_levels(c, old, HELD_LEVEL, old)
+        wait_levels(c, old, AUTOMATIC_LEVEL, old)
         work()
 
         # A leader raises the level directly after its election, so the writes would follow that entry.
         change_release(first, HOLDFASTD)
         work()
-        assert [level(node) for node in c.nodes] == [old, HELD_LEVEL, old]
+        assert [level(node) for node in c.nodes] == [old, AUTOMATIC_LEVEL, old]
         for node in first, second:
             assert "needs feature level 7" in error_of(node, "HF.TENANT", "CREATE", "early", "password")
             refuse("upgrade", "tenant", "create", name_in(c, 1), *at(node))
         backup = os.path.join(c.dir, "backup")
         run(HOLDFAST, "backup", "--out", backup, *at(third))
-        content.check_restored(3, backup)
+        content.check_restored(3, backup, AUTOMATIC_LEVEL)
         change_release(first, old_server(old))
         change_release(first, HOLDFASTD)
 
         change_release(third, HOLDFASTD)
-        wait_levels(c, *[HELD_LEVEL] * 3)
+        wait_levels(c, *[AUTOMATIC_LEVEL] * 3)
         wait_for("all shards to count", lambda: all(n.call("PUBSUB", "NUMSUB", "news")[1] == 1 for n in c.nodes))
         assert second.call("CLIENT", "TRACKING", "ON") == "OK"
         run(HOLDFAST, "tenant", "create", "early", *at(second))
@@ -289,7 +294,7 @@ def each_shard_raises_its_level_and_shard_0_is_last(old):
         c.binary = HOLDFASTD
         tenant = content.tenants[1]
         c.split(parent=1, slots=format_slots([slot_of(tenant.name)]))
-        wait_levels(c, *[HELD_LEVEL] * 4)
+        wait_levels(c, *[AUTOMATIC_LEVEL] * 4)
         work()
 
         assert second.stop() == 0
@@ -319,7 +324,7 @@ def data_backups_and_archives_open(old):
         machine.binary = HOLDFASTD
         machine.start()
         c.settle_shards(2)
-        wait_levels(c, HELD_LEVEL, HELD_LEVEL)
+        wait_held(c, old)
         content.check(*c.nodes)
         content.step(c, machine)
         finalize(c.nodes)
@@ -330,8 +335,8 @@ def data_backups_and_archives_open(old):
 
         # These come last, because a restored cluster adds its own histories to the archive.
         content.check_restored(2, store.url, NEW_LEVEL)
-        in_backup.check_restored(2, backup)
-        in_archive.check_restored(2, archive)
+        in_backup.check_restored(2, backup, level_after_upgrade(old))
+        in_archive.check_restored(2, archive, level_after_upgrade(old))
 
 
 def upgrade(c):
@@ -364,7 +369,7 @@ def exports_of_tenants_are_imported(old):
         for sample in samples:
             run(old_tool(old), "tenant", "export", sample.name, "--out", os.path.join(c.dir, sample.name), *at(node))
         upgrade(c)
-        wait_levels(c, HELD_LEVEL, HELD_LEVEL)
+        wait_held(c, old)
         import_all("held")
         finalize(c.nodes)
         import_all("finalized")
@@ -401,7 +406,7 @@ def the_extension_of_the_old_release_keeps_working(old):
         connections = [program.connect(path) for path, _, _ in targets]
         work("old", 1)
         upgrade(c)
-        wait_levels(c, HELD_LEVEL, HELD_LEVEL)
+        wait_held(c, old)
         targets = connect()
         work("held", 2)
         finalize(c.nodes)
@@ -439,7 +444,7 @@ def requests_keep_their_limits(old):
         with old_machines(1, old) as c:
             keys = [c.key_in(0), c.key_in(1)]
             c.call("CONFIG", "SET", "script-steps", 2000000)
-            for expected in HELD_LEVEL, NEW_LEVEL:  # the second start is a restart
+            for expected in AUTOMATIC_LEVEL, NEW_LEVEL:  # the second start is a restart
                 if expected == NEW_LEVEL:
                     finalize(c.nodes)
                 before = c.nodes[1].log_text().count(warning)
@@ -457,7 +462,7 @@ def requests_keep_their_limits(old):
 
 if __name__ == "__main__":
     with_shards = levels_from(LEVEL_OF_SHARDS)
-    below_the_hold = [known for known in with_shards if known < HELD_LEVEL]
+    below_the_hold = [known for known in with_shards if known < AUTOMATIC_LEVEL]
     tests = {rolling_upgrade_under_load: with_shards,
              each_shard_raises_its_level_and_shard_0_is_last: below_the_hold,
              data_backups_and_archives_open: with_shards,

@@ -4,7 +4,7 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_work.py [part of a test's name
 import itertools
 
 from harness import PATIENCE, Cluster, ReplyError, only_in_full, run_tests, wait_for
-from releases import LAST_LEVEL, finalize, old_server
+from releases import finalize, old_server
 from replies import error_of, outcome, pipeline, rows
 from shards import Sharded
 from tenants import create, info, login, name_in
@@ -133,7 +133,7 @@ def test_deletions_and_flushes_are_never_refused():
 def test_an_upgraded_cluster_refuses_nothing_new_until_a_limit_is_set():
     cluster = Cluster(1)
     node = cluster.nodes[0]
-    new, node.binary = node.binary, old_server(LAST_LEVEL)
+    new, node.binary = node.binary, old_server(7)
     server = ("--server", f"127.0.0.1:{node.port}")
     slow = [CANCEL] * 1100
     with cluster as c:
@@ -164,7 +164,7 @@ def test_without_a_limit_read_only_scripts_share_the_steps_of_a_transaction_on_e
     cluster = Cluster(3)
     new = cluster.nodes[0].binary
     for node in cluster.nodes:
-        node.binary = old_server(LAST_LEVEL)
+        node.binary = old_server(7)
     with cluster as c:
         c.leader().call("CONFIG", "SET", "script-steps", 5000000)
         create(c.leader(), "acme")
