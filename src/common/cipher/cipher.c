@@ -96,21 +96,38 @@ static void hash_context(const struct key *key, const uint8_t *header, struct hf
 
 /* ---- sealing ------------------------------------------------------------------------------------------- */
 
-struct hf_sealer *hf_sealer_new(const struct hf_keys *keys, struct hf_slice context, struct hf_buf *out)
+struct hf_salt hf_salt_new(void)
+{
+    struct hf_salt salt;
+
+    _Static_assert(sizeof salt.bytes == AT_CRC - AT_SALT, "the salt fills its field");
+    if (RAND_bytes(salt.bytes, sizeof salt.bytes) != 1)
+        hf_fatal("OpenSSL cannot generate random bytes");
+    return salt;
+}
+
+static struct hf_sealer *begin_sealing(const struct key *key, const struct hf_salt *salt, struct hf_slice context,
+                                       struct hf_buf *out)
 {
     struct hf_sealer *s = hf_calloc(1, sizeof *s);
     uint8_t header[HF_CIPHER_HEADER_BYTES];
-    const struct key *key = &keys->items[0];
 
+    HF_ASSERT(key != NULL);
     memcpy(header, magic, sizeof magic);
     memcpy(header + AT_KEY_ID, key->id, KEY_ID_BYTES);
-    if (RAND_bytes(header + AT_SALT, AT_CRC - AT_SALT) != 1)
-        hf_fatal("OpenSSL cannot generate random bytes");
+    memcpy(header + AT_SALT, salt->bytes, sizeof salt->bytes);
     hash_context(key, header, context, header + AT_CONTEXT);
     hf_store_u32(header + AT_CRC, hf_crc32c(0, header, AT_CRC));
     stream_start(&s->stream, key, header, context, true);
     hf_buf_put(out, header, sizeof header);
     return s;
+}
+
+struct hf_sealer *hf_sealer_new(const struct hf_keys *keys, struct hf_slice context, struct hf_buf *out)
+{
+    struct hf_salt salt = hf_salt_new();
+
+    return begin_sealing(&keys->items[0], &salt, context, out);
 }
 
 static void seal_chunk(struct stream *s, struct hf_buf *out)
@@ -146,15 +163,23 @@ void hf_sealer_free(struct hf_sealer *s)
     hf_free(s);
 }
 
-void hf_seal(const struct hf_keys *keys, struct hf_slice context, struct hf_slice plain, struct hf_buf *out)
+void hf_seal_with(const struct hf_keys *keys, const char *id, const struct hf_salt *salt, struct hf_slice context,
+                  struct hf_slice plain, struct hf_buf *out)
 {
     struct hf_sealer *s;
 
     hf_buf_reserve(out, HF_SEALED_BYTES(plain.len));
-    s = hf_sealer_new(keys, context, out);
+    s = begin_sealing(cipher_find(keys, id), salt, context, out);
     hf_sealer_write(s, plain, out);
     hf_sealer_finish(s, out);
     hf_sealer_free(s);
+}
+
+void hf_seal(const struct hf_keys *keys, struct hf_slice context, struct hf_slice plain, struct hf_buf *out)
+{
+    struct hf_salt salt = hf_salt_new();
+
+    hf_seal_with(keys, keys->first_id, &salt, context, plain, out);
 }
 
 /* ---- unsealing ----------------------------------------------------------------------------------------- */
@@ -199,15 +224,6 @@ struct hf_unsealer *hf_unsealer_new(const struct hf_keys *keys, struct hf_slice 
     return u;
 }
 
-static const struct key *find_key(const struct hf_keys *keys, const uint8_t *id)
-{
-    for (size_t i = 0; i < keys->n; i++) {
-        if (memcmp(keys->items[i].id, id, KEY_ID_BYTES) == 0)
-            return &keys->items[i];
-    }
-    return NULL;
-}
-
 static int take_header(struct hf_unsealer *u, char *why, size_t why_size)
 {
     const uint8_t *header = u->stream.pending.data;
@@ -224,7 +240,7 @@ static int take_header(struct hf_unsealer *u, char *why, size_t why_size)
                     header[AT_VERSION]);
     if (!u->keys)
         return fail(why, why_size, HF_E_PERM, "is encrypted with key %s, and no key file was given", id);
-    if ((key = find_key(u->keys, header + AT_KEY_ID)) == NULL)
+    if ((key = cipher_find(u->keys, id)) == NULL)
         return fail(why, why_size, HF_E_PERM, "is encrypted with key %s, but %s contains the wrong key%s (%s%s)", id,
                     u->keys->name, u->keys->n > 1 ? "s" : "", u->keys->first_id, u->keys->n > 1 ? ", ..." : "");
     hash_context(key, header, hf_buf_slice(&u->context), hash);

@@ -1,4 +1,4 @@
-/* cipher.h: authenticated encryption of archives and backup files with the keys of a key file.
+/* cipher.h: authenticated encryption of archives, backup files and the tier with the keys of a key file.
  *
  * Sealed data has this format. Integers are little-endian.
  *
@@ -57,6 +57,15 @@ void hf_sealer_finish(struct hf_sealer *s, struct hf_buf *out);
 void hf_sealer_free(struct hf_sealer *s); /* accepts NULL */
 
 void hf_seal(const struct hf_keys *keys, struct hf_slice context, struct hf_slice plain, struct hf_buf *out);
+
+struct hf_salt {
+    uint8_t bytes[32];
+};
+struct hf_salt hf_salt_new(void);
+/* Like hf_seal, but repeatable, and with the key that has this ID, which `keys` must contain. Different data must never
+ * be sealed with the same salt and context, because that would repeat a nonce. */
+void hf_seal_with(const struct hf_keys *keys, const char *id, const struct hf_salt *salt, struct hf_slice context,
+                  struct hf_slice plain, struct hf_buf *out);
 
 /* ---- unsealing ----------------------------------------------------------------------------------------- */
 

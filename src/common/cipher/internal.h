@@ -18,7 +18,9 @@ struct hf_keys {
     struct key items[];
 };
 
-/* keys.c. Computes HMAC-SHA-256 over a label of four letters and two more strings, of which `a` has a fixed size. */
+/* keys.c. Returns NULL if no key has this ID, which is in hex. */
+const struct key *cipher_find(const struct hf_keys *keys, const char *id);
+/* Computes HMAC-SHA-256 over a label of four letters and two more strings, of which `a` has a fixed size. */
 void cipher_derive(const struct key *key, const char *label, struct hf_slice a, struct hf_slice b,
                    uint8_t out[KEY_BYTES]);
 

@@ -120,16 +120,21 @@ const char *hf_keys_id(const struct hf_keys *keys)
     return keys->first_id;
 }
 
-bool hf_keys_contain(const struct hf_keys *keys, const char *id)
+const struct key *cipher_find(const struct hf_keys *keys, const char *id)
 {
     for (size_t i = 0; i < keys->n; i++) {
         char text[HF_KEY_ID_SIZE];
 
         hf_format_hex(text, keys->items[i].id, sizeof keys->items[i].id);
         if (strcmp(text, id) == 0)
-            return true;
+            return &keys->items[i];
     }
-    return false;
+    return NULL;
+}
+
+bool hf_keys_contain(const struct hf_keys *keys, const char *id)
+{
+    return cipher_find(keys, id) != NULL;
 }
 
 void hf_keys_free(struct hf_keys *keys)
