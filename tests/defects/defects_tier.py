@@ -7,7 +7,7 @@ TIER = "src/machine/topic/tier.c"
 FOREIGN = "schedules test_the_objects_of_another_owner_stay_until_they_are_adopted"
 
 defect("object-name-is-used-twice", "R85", "a new leader uploads a segment under the name that it has just abandoned",
-       (UPLOAD, "g->segment.id, u->term);", "g->segment.id, $object-name-is-used-twice ? 0 : u->term);"),
+       (UPLOAD, "g->segment.id, u->term,", "g->segment.id, $object-name-is-used-twice ? 0 : u->term,"),
        ("src/storage/records/table.c", "strcmp(found.object, object) != 0)",
         "($object-name-is-used-twice || strcmp(found.object, object) != 0))"),
        case="schedules test_the_objects_of_a_deposed_leader_are_not_its_successors")

@@ -53,7 +53,7 @@ LAYERS = {
     "storage": {
         "disk": "",
         "store": "disk",
-        "records": "disk store",
+        "records": "cipher disk object store",
         "dialect": "pipeline",
         "inspect": "batch dialect disk pipeline records store",
         "engine": "dialect pipeline store",
@@ -90,9 +90,9 @@ LAYERS = {
                    "integrity export inspect defaults distributor",
         "broker": "apply batch command consensus dispatch entry group propose records store topic transaction route",
         "compactor": "batch broker command dispatch records topic",
-        "tier": "apply broker command consensus dispatch object records topic",
+        "tier": "apply broker command consensus dispatch entry object records topic",
         "archiver": "apply archive cipher command consensus dispatch distributor entry inspect integrity mesh object "
-                    "propose snapshot topic",
+                    "propose records snapshot topic",
         "evictor": "acl apply command dispatch store",
         "quota": "acl apply broker command dispatch engine entry evictor propose sql store topic mesh route",
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
@@ -167,7 +167,7 @@ PUBLIC = {
     "store": "bulk hold items lease_keys long lost_triggers meter page_set page_sizes pages pause realm_grants "
              "realm_pages page_history realm_garbage "
              "realms redo rewrite runs sample scatter settings size subscribers usage users verify watch realm_changes",
-    "records": "owner remote",
+    "records": "owner remote tiered",
     "dialect": "complaints computed dialect missing",
     "engine": "btree patch schema",
     "inspect": "blocks dump_db extract pages_db scrub sqlite_file show",

@@ -108,7 +108,7 @@ void hf_sim_set_sizes(const struct sim *s, struct hf_replica_config *c)
         c->scrub.period_ms = 3000;
     if (s->archive.disk)
         c->archive = (struct hf_archiver_config){.fs = hf_sim_disk_ops(s->archive.disk), .object_bytes = 4u << 10};
-    c->tier = (struct hf_tier_config){.objects = s->tier.objects, .grace_ms = s->tier.grace_ms};
+    c->tier = (struct hf_tier_config){.objects = s->tier.objects, .grace_ms = s->tier.grace_ms, .keys = s->tier.keys};
     c->proposer.entry_bytes_max = 64u << 10;
     c->proposer.entries_in_flight = s->seed % 5 == 4 ? 4 : 0;
     c->proposer.queue_bytes_max = 1u << 20;

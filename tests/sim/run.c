@@ -252,6 +252,8 @@ static void begin_random(struct sim *s)
         hf_sim_archive_begin(s);
     if (s->faults & FAULT_TIER)
         hf_sim_tier_begin(s, TIER_GRACE_MS);
+    if (s->faults & FAULT_TIER && s->seed % 2 == 1)
+        hf_sim_tier_encrypt(s);
     hf_sim_begin(s, n, n_all);
     for (unsigned i = n; i < n_all && s->may_split; i++)
         hf_sim_start_idle(s, &s->nodes[i]);

@@ -670,6 +670,7 @@ struct sim {
     struct {
         struct hf_sim_disk *disk; /* NULL = none */
         struct hf_object_store *objects;
+        struct hf_keys *keys; /* NULL = not encrypted */
         uint64_t grace_ms, down_until_ms;
         bool has_failed; /* or stalled, at any time */
     } tier;
@@ -1086,6 +1087,7 @@ void hf_sim_check_points(struct sim *s);
 /* ---- tier.c */
 /* Gives the nodes a tier. Call it before they start. */
 void hf_sim_tier_begin(struct sim *s, uint64_t grace_ms);
+void hf_sim_tier_encrypt(struct sim *s);
 void hf_sim_tier_free(struct sim *s);
 void hf_sim_tier_set_down(struct sim *s, bool is_down);
 /* Returns the number of objects. */

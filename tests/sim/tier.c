@@ -1,14 +1,17 @@
 /* tier.c: a tier in a directory that all nodes share. The store fails, and transfers stall. In the end it must have
- * every object that a shard needs, and no other. */
+ * every object that a shard needs, and no other. In odd seeds it is encrypted, and the counts of its key must be right.
+ */
 #include "apply/internal.h"
 #include "base/assert.h"
 #include "records/remote.h"
+#include "records/tiered.h"
 #include "sim/sim.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #define DIRECTORY       "/tier"
+#define KEY             "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"
 #define TURNS_PER_FAULT 400u /* on average, of 5 ms */
 #define OUTAGE_MS       2000u
 
@@ -27,8 +30,17 @@ void hf_sim_tier_begin(struct sim *s, uint64_t grace_ms)
         hf_fatal("%s", why);
 }
 
+void hf_sim_tier_encrypt(struct sim *s)
+{
+    char why[256];
+
+    if (hf_keys_parse(hf_slice_str(KEY), "key", &s->tier.keys, why, sizeof why) != 0)
+        hf_fatal("%s", why);
+}
+
 void hf_sim_tier_free(struct sim *s)
 {
+    hf_keys_free(s->tier.keys);
     if (s->tier.objects)
         s->tier.objects->close(s->tier.objects);
     hf_sim_disk_free(s->tier.disk);
@@ -95,6 +107,8 @@ static bool check_shard(struct sim *s, const struct node *n, unsigned *n_needed)
     struct hf_store *store = hf_replica_state(n->node)->store;
     bool is_done = hf_abandoned_count(store) == 0;
     struct hf_segment segment = {0};
+    struct hf_tiered_use use = {0};
+    uint64_t n_encrypted = 0;
 
     while (hf_segment_next(store, segment.id + 1, &segment)) {
         char path[sizeof DIRECTORY + HF_SEGMENT_OBJECT_BYTES];
@@ -104,10 +118,15 @@ static bool check_shard(struct sim *s, const struct node *n, unsigned *n_needed)
         if (segment.place < HF_SEGMENT_UPLOADED)
             continue;
         ++*n_needed;
+        n_encrypted += hf_tiered_key_id(segment.object, NULL);
         snprintf(path, sizeof path, DIRECTORY "/%s", segment.object);
-        if (hf_sim_disk_look(s->tier.disk, path, segment.length - 1, &byte, 1) != 1)
+        if (hf_sim_disk_look(s->tier.disk, path, hf_tiered_bytes(segment.object, segment.length) - 1, &byte, 1) != 1)
             hf_sim_complain(s, "the tier lacks an object that shard %u needs: %s", n->shard->id, segment.object);
     }
+    (void)hf_tiered_use_at(store, 0, &use);
+    if (use.n_objects != n_encrypted || use.n_unused > hf_abandoned_count(store))
+        hf_sim_complain(s, "shard %u has %" PRIu64 " encrypted objects, but counts %" PRIu64 " and %" PRIu64 " unused",
+                        n->shard->id, n_encrypted, use.n_objects, use.n_unused);
     hf_store_rest(store);
     return is_done;
 }

@@ -5,6 +5,7 @@
 #include "command/feed.h"
 #include "command/rows.h"
 #include "command/stored_map.h"
+#include "records/tiered.h"
 #include "store/realms.h"
 #include "topic/handlers.h"
 #include "topic/tier_ops.h"
@@ -109,7 +110,7 @@ void hf_tier_become_child(struct hf_apply_ctx *cx)
         copy_text(state.ancestors + n, sizeof state.ancestors - n, hf_slice_str(parent));
         (void)owner_of(&map->shards[map->n_shards], state.owner);
         put_state(cx, &state);
-        hf_abandoned_clear(cx->store);
+        hf_abandoned_clear(cx->store, cx->revision);
     }
     hf_free(map);
 }
@@ -264,6 +265,38 @@ static TOPIC_READ(read_status)
     hf_reply_int(out, (int64_t)hf_abandoned_count(cx->store));
 }
 
+void hf_tier_reply_keys(struct hf_store *s, struct hf_reply *out)
+{
+    struct hf_tiered_use use;
+    uint32_t n = 0;
+    size_t mark;
+
+    hf_reply_map(out, 2);
+    hf_reply_bulk_str(out, "encrypted");
+    hf_reply_int(out, hf_tiered_use_at(s, 0, &use));
+    hf_reply_bulk_str(out, "keys");
+    mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    for (uint64_t rank = 0; hf_tiered_use_at(s, rank, &use); rank++) {
+        if (use.n_objects + use.n_unused == 0)
+            continue;
+        hf_reply_map(out, 3);
+        hf_reply_bulk_str(out, "id");
+        hf_reply_bulk_str(out, use.id);
+        hf_reply_bulk_str(out, "objects");
+        hf_reply_int(out, (int64_t)use.n_objects);
+        hf_reply_bulk_str(out, "unused-objects");
+        hf_reply_int(out, (int64_t)use.n_unused);
+        n++;
+    }
+    hf_reply_end(out, mark, n);
+}
+
+static TOPIC_READ(read_keys)
+{
+    (void)args;
+    hf_tier_reply_keys(cx->store, out);
+}
+
 static void reply_segments(struct hf_store *s, const struct partition *p, int64_t offset, struct hf_reply *out)
 {
     static const char *const places[] = {"local", "uploading", "uploaded", "remote"};
@@ -346,6 +379,14 @@ static const struct hf_command subcommands[] = {
          "Returns a map: whether a tier is configured, the owner with which the names of new objects begin, whether "
          "the objects of other owners were adopted, the number of unused objects that remain to be deleted, and "
          "why a recent request of this node to the tier has failed.")},
+    {.name = "hf.tier|keys",
+     .arity = 2,
+     .flags = HF_CMD_READ | HF_CMD_NOGATE | HF_CMD_NO_MULTI,
+     .read = read_keys,
+     HF_DOC(HF_GROUP_TOPIC, "0.7.0", "O(N) with N the number of keys", "",
+            "Returns a map for this node's shard: whether its tier is encrypted; the ID of each encryption key that "
+            "objects need, with the numbers of used and unused objects; the key with which this node would encrypt "
+            "(node-key; nil if it uploads nothing); and a key that it lacks (node-error).")},
     {.name = "hf.tier|segments",
      .arity = -4,
      READS(read_segments),

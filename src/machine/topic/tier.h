@@ -45,6 +45,8 @@ struct hf_tier_state hf_tier_state(struct hf_store *s);
 bool hf_tier_has_written(const struct hf_tier_state *state, const char *owner, const char *object);
 /* Whether the cluster with this incarnation may rely on the object, and delete it. */
 bool hf_tier_owns(const struct hf_tier_state *state, const char *owner, const char *object);
+/* Appends the fields of HF.TIER KEYS that the state determines, as a map. */
+void hf_tier_reply_keys(struct hf_store *s, struct hf_reply *out);
 
 struct hf_tier_segment {
     uint64_t realm, topic, revision;

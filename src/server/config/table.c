@@ -404,8 +404,8 @@ const struct hf_setting hf_settings_table[] = {
      "the leader starts a base backup when the log after the last one exceeds this size and four times that backup"},
     STORE_ROWS(archive),
     {"archive-key-file", TEXT, AT(archive_key_file), "", 0, 0, FIXED, NULL, NULL, NULL,
-     "file with the keys that encrypt the archive, the same on all nodes; it is read at startup. Empty = no "
-     "encryption"},
+     "file with the keys that encrypt the archive and the tier, the same on all nodes; it is read at startup. "
+     "Empty = no encryption"},
     {"auto-repair", FLAG, AT(auto_repair), "yes", 0, 0, LIVE, NULL, NULL, "Integrity",
      "whether this node replaces damaged or lost data with a copy from the other members; see "
      "docs/operate/integrity.md"},

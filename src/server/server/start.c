@@ -194,7 +194,7 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
         .rewrite = {.is_automatic = c->auto_compact},
         .scrub = hf_server_scrub_policy(c),
         .sql = hf_memory_for_sql(c->sql, there / c->processes),
-        .tier = {.objects = s->tier, .grace_ms = c->tier_grace_s * 1000},
+        .tier = {.objects = s->tier, .grace_ms = c->tier_grace_s * 1000, .keys = s->archive_keys},
         .archive = {.objects = archive_objects(c), .keys = s->archive_keys, .min_replay_bytes = c->archive_min_replay},
         .settings = &s->settings_ops,
         .status = hf_server_status,

@@ -163,6 +163,8 @@ void hf_archiver_stop(struct hf_archiver *a);
 void hf_archiver_close(struct hf_archiver *a);
 
 void hf_archiver_status(struct hf_archiver *a, struct hf_archiver_status *out);
+/* The ID of the key that the cluster has recorded for its archive, or "". Valid until the next event. */
+const char *hf_archiver_key_id(const struct hf_archiver *a);
 /* Appends the fields of a shard as NAME=VALUE,... */
 void hf_archiver_format_shard(const struct hf_archiver_shard *shard, struct hf_buf *out);
 /* Whether the cluster has an archive that lacks this entry. If so, the leader is asked to write it at once. */

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "records/tiered.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -551,7 +552,7 @@ static void on_read(struct hf_snapshot_read *read, int rc, struct hf_slice bytes
     } else if (is_at_segments(b) && (rc == HF_E_NOENT || rc == HF_E_CORRUPT) && archiver_segments_lose(b->segments)) {
         go_on(b);
     } else { /* the tier can return, and a damaged block can be repaired */
-        snprintf(b->call.why, sizeof b->call.why, "cannot read a block of records: %s", hf_strerror(rc));
+        snprintf(b->call.why, sizeof b->call.why, "cannot read a block of records: %s", hf_tiered_strerror(rc));
         retry_step(b, b->call.why);
     }
 }

@@ -65,6 +65,11 @@ char *hf_archiver_setting_for(struct hf_archiver *a, const char *url)
     return hf_asprintf("%s\n%s\n%s\n%" PRIu64, url, own.endpoint, own.key_id, hf_state_applied_index(a->parts.state));
 }
 
+const char *hf_archiver_key_id(const struct hf_archiver *a)
+{
+    return a->binding.key_id;
+}
+
 /* ---- refusing -------------------------------------------------------------------------------------- */
 
 static bool is_s3(const char *url)

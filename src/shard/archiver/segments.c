@@ -2,6 +2,7 @@
 #include "archiver/segments.h"
 
 #include "base/mem.h"
+#include "records/tiered.h"
 #include "topic/lost.h"
 
 #include <stdlib.h>
@@ -161,8 +162,9 @@ static void end_segment(struct segments *s, size_t n, enum hf_extent_state state
  * repeats the finding of its predecessor. */
 static bool is_lost(struct segments *s, const struct source *g, struct hf_object_call *call)
 {
+    uint64_t last = hf_tiered_bytes(g->object, g->length) - 1;
     uint8_t byte;
-    int rc = s->tier ? s->tier->get(s->tier, g->object, g->length - 1, &byte, 1, call) : HF_E_CONN;
+    int rc = s->tier ? s->tier->get(s->tier, g->object, last, &byte, 1, call) : HF_E_CONN;
 
     if (rc == 0 || rc == HF_E_NOENT || rc == HF_E_CORRUPT)
         return rc != 0;

@@ -5,6 +5,7 @@
 #include "base/util.h"
 #include "batch/portable.h"
 #include "broker/internal.h"
+#include "records/tiered.h"
 
 #include <stdlib.h>
 
@@ -22,7 +23,7 @@ static void note_failure(struct hf_filling *f, int64_t offset)
     f->failure.buf.len = 0;
     hf_reply_errorf(&f->failure, "TRYAGAIN this node cannot read the records of partition %d from offset %lld (%s)",
                     f->fetched.partition, (long long)offset,
-                    f->err == HF_E_AGAIN ? "the tier has not delivered them yet" : hf_strerror(f->err));
+                    f->err == HF_E_AGAIN ? "the tier has not delivered them yet" : hf_tiered_strerror(f->err));
 }
 
 static void fail(struct hf_filling *f)

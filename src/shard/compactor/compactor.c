@@ -8,6 +8,7 @@
 #include "base/worker.h"
 #include "broker/agenda.h"
 #include "compactor/pass.h"
+#include "records/tiered.h"
 #include "topic/topic.h"
 #include "value/read.h"
 
@@ -127,7 +128,7 @@ static void on_read(struct hf_records_read *read)
         hf_worker_submit(c->env, &c->worker, &c->job);
     } else {
         hf_buf_free(&read->bytes);
-        end_pass(c, hf_strerror(err));
+        end_pass(c, hf_tiered_strerror(err));
     }
 }
 

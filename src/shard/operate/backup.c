@@ -24,6 +24,7 @@
 #include "export/tenant.h"
 #include "map/map.h"
 #include "operate/internal.h"
+#include "records/tiered.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -633,7 +634,7 @@ static void on_read(struct hf_snapshot_read *read, int rc, struct hf_slice bytes
     b->used_ms = o->env->boot_ms(o->env);
     if (rc != 0 && !b->rdb && read->offset >= hf_snapshot_reader_info(b->reader)->bytes) {
         hf_reply_errorf(&op->reply, "ERR a block of records cannot be read: %s; see the log of this node",
-                        hf_strerror(rc));
+                        hf_tiered_strerror(rc));
     } else if (rc != 0) {
         hf_reply_errorf(&op->reply, "ERR the copy cannot be read: %s; end this backup and start another",
                         hf_strerror(rc));

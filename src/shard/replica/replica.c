@@ -574,6 +574,11 @@ static void open_tables(struct hf_replica *node)
     node->tables = hf_tables_open(&parts, &node->config.sql);
 }
 
+static const char *archive_key_id(void *data)
+{
+    return hf_archiver_key_id(((struct hf_replica *)data)->archiver);
+}
+
 static void open_archiver(struct hf_replica *node)
 {
     struct hf_archiver_parts parts = {.env = node->env,
@@ -838,6 +843,8 @@ static void open_services(struct hf_replica *node)
                                                          node->stats, node->config.dispatch.seed});
     node->reaper =
         hf_reaper_open(&(struct hf_reaper_parts){node->env, node->state, node->proposer, node->dispatcher, node->mesh});
+    node->config.tier.archive_key_id = archive_key_id;
+    node->config.tier.data = node;
     node->tier = hf_tier_open(node->broker, &node->config.tier);
     open_tables(node);
     open_archiver(node);

@@ -6,6 +6,7 @@
 #include "base/list.h"
 #include "base/table.h"
 #include "base/worker.h"
+#include "records/tiered.h"
 #include "tier/tier.h"
 #include "topic/tier.h"
 
@@ -54,6 +55,7 @@ struct hf_tier {
     struct reader *reader;
     struct sweeper *sweeper;
     struct hf_counter *errors[OPERATIONS];
+    struct hf_command_hook keys_hook;
     /* For HF.TIER STATUS. */
     struct hf_command_hook status_hook;
     struct pool probes;
@@ -70,6 +72,7 @@ void tier_owner(const struct hf_tier *t, char owner[HF_TIER_OWNER_BYTES]);
 void tier_submit(struct hf_tier *t, struct pool *pool, struct transfer *transfer);
 /* Reports the result of the transfer, and returns whether it has succeeded. */
 bool tier_finish(struct hf_tier *t, struct transfer *transfer, enum operation operation);
+void tier_report_failure(struct hf_tier *t, enum operation operation, const char *why);
 void tier_finish_local(struct transfer *transfer);
 void tier_close_pool(struct pool *pool);
 /* Reads consecutive blocks of an object into `into` and checks them. Any thread. */
@@ -92,6 +95,13 @@ static inline bool tier_is_ok(enum hf_outcome outcome, struct hf_slice reply)
 {
     return outcome == HF_OUTCOME_REPLIED && hf_reply_first_tag(reply) == HF_REPLY_STATUS;
 }
+
+/* keys.c */
+/* The key with which this node encrypts new objects, or "". */
+const char *tier_key_id(const struct hf_tier *t);
+/* Whether this node lacks a key that it needs to read or to upload. `keys` is from hf_tier_reply_keys. */
+bool tier_lacks_key(const struct hf_tier *t, struct hf_slice keys, char *why, size_t why_size);
+bool tier_on_keys(struct hf_command_hook *hook, struct hf_dispatch_req *req);
 
 /* cache.c */
 struct cached {

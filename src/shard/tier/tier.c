@@ -101,20 +101,24 @@ void tier_finish_local(struct transfer *transfer)
     --*transfer->n_jobs;
 }
 
-bool tier_finish(struct hf_tier *t, struct transfer *transfer, enum operation operation)
+void tier_report_failure(struct hf_tier *t, enum operation operation, const char *why)
 {
     struct failure *failure = &t->failures[operation];
 
+    snprintf(failure->why, sizeof failure->why, "%s", why);
+    failure->until_ms = t->parts.env->boot_ms(t->parts.env) + FAILURE_SHOWN_MS;
+    hf_counter_add(t->errors[operation], 1);
+    HF_LOG_WARN("tier", "a request to the tier has failed", "operation=%s error=\"%s\"", operation_names[operation],
+                why);
+}
+
+bool tier_finish(struct hf_tier *t, struct transfer *transfer, enum operation operation)
+{
     tier_finish_local(transfer);
-    if (transfer->err == 0) {
-        failure->until_ms = 0;
-    } else if (transfer->err != HF_E_CANCELED) {
-        snprintf(failure->why, sizeof failure->why, "%s", transfer->call.why);
-        failure->until_ms = t->parts.env->boot_ms(t->parts.env) + FAILURE_SHOWN_MS;
-        hf_counter_add(t->errors[operation], 1);
-        HF_LOG_WARN("tier", "a request to the tier has failed", "operation=%s error=\"%s\"", operation_names[operation],
-                    transfer->call.why);
-    }
+    if (transfer->err == 0)
+        t->failures[operation].until_ms = 0;
+    else if (transfer->err != HF_E_CANCELED)
+        tier_report_failure(t, operation, transfer->call.why);
     return transfer->err == 0;
 }
 
@@ -135,7 +139,7 @@ int tier_get(struct hf_tier *t, const char *object, const struct hf_block *block
         snprintf(call->why, sizeof call->why, "%s is in the tier, but this node has no tier-url", object);
         return HF_E_CONN;
     }
-    err = objects->get(objects, object, blocks[0].position, into, length, call);
+    err = hf_tiered_get(objects, t->config.keys, object, blocks[0].position, into, length, call);
     for (uint32_t i = 0; i < n && err == 0; into += blocks[i++].length) {
         if (hf_block_matches(&blocks[i], hf_slice(into, blocks[i].length)))
             continue;
@@ -250,8 +254,11 @@ struct hf_tier *hf_tier_open(struct hf_broker *broker, const struct hf_tier_conf
                                               .command = hf_command_find_full(hf_slice_str("hf.tier|status")),
                                               .may_keep = true,
                                               .on_reply = on_status};
+    t->keys_hook = (struct hf_command_hook){
+        .data = t, .command = hf_command_find_full(hf_slice_str("hf.tier|keys")), .on_reply = tier_on_keys};
     t->probes.name = "hf-tier-del";
     hf_dispatcher_add_hook(t->parts.dispatcher, &t->status_hook);
+    hf_dispatcher_add_hook(t->parts.dispatcher, &t->keys_hook);
     t->uploader = tier_uploader_open(t);
     t->reader = tier_reader_open(t);
     t->sweeper = tier_sweeper_open(t);

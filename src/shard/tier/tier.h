@@ -5,6 +5,7 @@
  *   read.c    every node reads blocks that its files lack, and deletes the files that it no longer needs
  *   cache.c   it keeps these blocks in memory, and reads ahead
  *   sweep.c   the leader deletes abandoned objects
+ *   keys.c    a node that lacks a key reports that, and uploads nothing
  *
  * While the object store is unavailable, files stay, and only the reads of REMOTE segments fail. */
 #ifndef HF_TIER_TIER_H
@@ -16,12 +17,17 @@
 /* The limit of the cache. Only blocks that reads are using at the moment can exceed it. */
 #define HF_TIER_CACHE_BYTES (64u << 20)
 
+struct hf_keys;
 struct hf_tier;
 
 struct hf_tier_config {
     struct hf_object_store *objects; /* borrowed; NULL = this node has no tier */
     uint64_t grace_ms;               /* how long an abandoned object stays, for the backups that refer to it */
     uint64_t cache_bytes;            /* 0 = HF_TIER_CACHE_BYTES */
+    const struct hf_keys *keys;      /* borrowed; NULL = this node has none */
+    /* The ID of the key that the cluster has recorded for its archive, or "". The replica sets these two. */
+    const char *(*archive_key_id)(void *data);
+    void *data;
 };
 
 /* The threads start at their first use. */

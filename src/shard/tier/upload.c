@@ -5,7 +5,7 @@
  *   3. logs the successes
  *
  * A name contains the term, so a late request of a deposed leader never concerns an object of its successor. Within a
- * term, a retry writes the same bytes under the same name. */
+ * term, a retry writes the same records under the same name. The name also has the key (records/tiered.h). */
 #include "tier/internal.h"
 
 #include "base/log.h"
@@ -40,6 +40,7 @@ struct uploader {
     struct backoff backoff;
     /* The round. */
     struct look look;
+    struct hf_reply keys; /* of hf_tier_reply_keys, until on_state */
     struct hf_tier_plan plan;
     struct hf_records_sync sync;
     struct upload uploads[HF_TIER_UPLOADS_MAX];
@@ -74,7 +75,7 @@ static void run_upload(struct hf_job *job)
     struct upload *up = job->data;
     struct hf_tier *t = up->uploader->tier;
     struct hf_object_source source = {.length = up->length, .read = read_block, .data = up};
-    int err = t->config.objects->put(t->config.objects, up->object, &source, &up->transfer.call);
+    int err = hf_tiered_put(t->config.objects, t->config.keys, up->object, &source, &up->transfer.call);
 
     for (uint32_t first = 0, end = 0; err == 0 && first < up->n_blocks; first = end) {
         size_t length = 0;
@@ -228,6 +229,7 @@ static void check_suspect(struct uploader *u)
 /* There is a command for each run of segments of one realm. list_blocks skips those whose command has failed. */
 static void name_objects(struct uploader *u)
 {
+    const char *key_id = tier_key_id(u->tier);
     struct hf_buf words = {0};
 
     for (uint32_t i = 0; i < u->plan.n_uploads; i++) {
@@ -238,8 +240,9 @@ static void name_objects(struct uploader *u)
                                            .call.is_canceled = &u->is_canceled,
                                            .err = HF_E_CANCELED},
                               .uploader = u};
-        snprintf(up->object, sizeof up->object, "%s/%" PRIu64 "-%" PRIu32 "-%" PRIu64 "-%" PRIu64 ".seg", u->plan.owner,
-                 g->topic, g->partition, g->segment.id, u->term);
+        snprintf(up->object, sizeof up->object,
+                 "%s/%" PRIu64 "-%" PRIu32 "-%" PRIu64 "-%" PRIu64 "%s%s" HF_TIERED_SUFFIX, u->plan.owner, g->topic,
+                 g->partition, g->segment.id, u->term, *key_id ? "." : "", key_id);
         if (words.len == 0)
             tier_put_text(&words, "_tier-name");
         tier_put_number(&words, g->segment.id);
@@ -325,21 +328,33 @@ static void on_plan(void *data, bool is_valid)
 
 static void read_state(void *data, struct hf_store *s)
 {
-    ((struct uploader *)data)->plan.state = hf_tier_state(s);
+    struct uploader *u = data;
+
+    u->plan.state = hf_tier_state(s);
+    hf_reply_free(&u->keys);
+    hf_tier_reply_keys(s, &u->keys);
 }
 
 static void on_state(void *data, bool is_valid)
 {
     struct uploader *u = data;
+    struct hf_reply keys = u->keys;
+    char why[sizeof(struct hf_object_call)];
 
-    if (!is_valid || atomic_load(&u->is_canceled))
+    u->keys = (struct hf_reply){0};
+    if (!is_valid || atomic_load(&u->is_canceled)) {
         hf_duty_done(&u->duty, SETTLE_MS);
-    else if (must_announce(u))
+    } else if (must_announce(u)) {
         announce(u);
-    else if (!tier_is_writable(u->tier))
+    } else if (!tier_is_writable(u->tier)) {
         hf_duty_done(&u->duty, HF_DUTY_IDLE);
-    else
+    } else if (tier_lacks_key(u->tier, hf_buf_slice(&keys.buf), why, sizeof why)) {
+        tier_report_failure(u->tier, OPERATION_UPLOAD, why);
+        end_round(u, true);
+    } else {
         hf_duty_step(&u->duty);
+    }
+    hf_reply_free(&keys);
 }
 
 static void run_round(struct hf_duty *duty)

@@ -29,7 +29,7 @@ struct hf_abandoned_object {
  * two may be the same. Returns false if there is none. */
 bool hf_abandoned_next(struct hf_store *s, const struct hf_abandoned_object *after, struct hf_abandoned_object *out);
 uint64_t hf_abandoned_count(struct hf_store *s);
-void hf_abandoned_clear(struct hf_store *s);
+void hf_abandoned_clear(struct hf_store *s, uint64_t version);
 /* Does nothing if the object is not listed. */
 void hf_abandoned_remove(struct hf_store *s, uint64_t version, const struct hf_abandoned_object *object);
 

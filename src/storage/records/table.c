@@ -7,10 +7,14 @@
  *   f    segment    u8 1, big-endian u64 position, u32 length, 16 bytes hash
  *   o    log time   the name of an abandoned object
  *
+ * The hash `o#` maps the ID of a key (tiered.h) to u64 objects of segments, u64 abandoned objects. Its items are never
+ * removed, so it also records that the tier is encrypted.
+ *
  * A store that has failed reports every item as absent and commits nothing. It must not cause a write or a deletion. */
 #include "records/internal.h"
 
 #include "base/mem.h"
+#include "records/tiered.h"
 #include "store/items.h"
 #include "store/realms.h"
 
@@ -18,6 +22,7 @@
 
 #define TABLE     hf_slice_str(HF_SEGMENT_TABLE_KEY)
 #define ABANDONED hf_slice_str("o")
+#define KEY_USES  hf_slice_str("o#")
 
 enum { TAG_SEGMENT = 0, TAG_BLOCK = 1 };
 #define BLOCK_PREFIX_BYTES 9u
@@ -114,6 +119,63 @@ static uint64_t next_id(struct hf_store *s)
     struct hf_item item;
 
     return hf_store_item_at(s, TABLE, 0, &item) && item.name.len == 8 ? hf_load_u64(item.name.ptr) : 1;
+}
+
+/* ---- the keys of objects ------------------------------------------------------------------------- */
+
+static struct hf_tiered_use decode_use(const struct hf_item *item)
+{
+    struct hf_reader in = hf_reader(item->value);
+    struct hf_tiered_use use = {0};
+
+    snprintf(use.id, sizeof use.id, "%.*s", (int)item->name.len, (const char *)item->name.ptr);
+    use.n_objects = hf_read_u64(&in);
+    use.n_unused = hf_read_u64(&in);
+    return use;
+}
+
+static void put_use(struct hf_store *s, uint64_t version, const struct hf_tiered_use *use)
+{
+    uint8_t value[16];
+
+    hf_store_u64(value, use->n_objects);
+    hf_store_u64(value + 8, use->n_unused);
+    (void)hf_store_item_put(s, KEY_USES, HF_TYPE_HASH, version,
+                            &(struct hf_item){.name = hf_slice_str(use->id), .value = hf_slice(value, sizeof value)});
+}
+
+/* Adds to the counts of the object's key, if it has one. The export of a tenant has segments, but no counts. */
+static void count_use(struct hf_store *s, uint64_t version, const char *object, int n_objects, int n_unused)
+{
+    struct hf_tiered_use use = {0};
+    struct hf_item item;
+
+    if (!hf_tiered_key_id(object, use.id))
+        return;
+    if (hf_store_item_get(s, KEY_USES, hf_slice_str(use.id), &item))
+        use = decode_use(&item);
+    else if (n_objects < 0 || n_unused < 0)
+        return;
+    use.n_objects += (uint64_t)n_objects;
+    use.n_unused += (uint64_t)n_unused;
+    put_use(s, version, &use);
+}
+
+static int is_stored(const struct hf_segment *segment)
+{
+    return segment->place >= HF_SEGMENT_UPLOADED;
+}
+
+bool hf_tiered_use_at(struct hf_store *s, uint64_t rank, struct hf_tiered_use *out)
+{
+    struct selection before = enter(s);
+    struct hf_item item;
+    bool is_found = hf_store_item_at(s, KEY_USES, rank, &item);
+
+    if (is_found)
+        *out = decode_use(&item);
+    leave(s, before);
+    return is_found;
 }
 
 /* ---- reading ------------------------------------------------------------------------------------- */
@@ -233,8 +295,10 @@ struct hf_block hf_segment_append(struct hf_store *s, struct hf_records_changes 
 
 static void abandon_object(struct hf_store *s, uint64_t version, const struct hf_segment *segment)
 {
-    if (segment->place != HF_SEGMENT_LOCAL)
-        hf_store_stream_add(s, ABANDONED, version, (uint64_t)hf_store_log_time_ms(s), hf_slice_str(segment->object));
+    if (segment->place == HF_SEGMENT_LOCAL)
+        return;
+    hf_store_stream_add(s, ABANDONED, version, (uint64_t)hf_store_log_time_ms(s), hf_slice_str(segment->object));
+    count_use(s, version, segment->object, -is_stored(segment), 1);
 }
 
 void hf_segment_drop(struct hf_store *s, struct hf_records_changes *changes, uint64_t version, uint64_t segment)
@@ -303,6 +367,7 @@ void hf_segment_name_object(struct hf_store *s, uint64_t version, uint64_t segme
         found.place = HF_SEGMENT_UPLOADING;
         copy_name(found.object, hf_slice_str(object));
         set_segment(s, version, rank, &found);
+        count_use(s, version, found.object, 0, 0);
     }
     leave(s, before);
 }
@@ -315,6 +380,7 @@ void hf_segment_advance(struct hf_store *s, struct hf_records_changes *changes, 
     uint64_t rank;
 
     if (find(s, segment, &found, &rank) && found.place != HF_SEGMENT_LOCAL && found.place < place) {
+        count_use(s, version, found.object, !is_stored(&found), 0);
         found.place = place;
         set_segment(s, version, rank, &found);
         if (changes && place == HF_SEGMENT_REMOTE)
@@ -329,8 +395,10 @@ void hf_segment_make_local(struct hf_store *s, uint64_t version, uint64_t segmen
     struct hf_segment found;
     uint64_t rank;
 
-    if (find(s, segment, &found, &rank) && found.place != HF_SEGMENT_LOCAL)
+    if (find(s, segment, &found, &rank) && found.place != HF_SEGMENT_LOCAL) {
+        count_use(s, version, found.object, -is_stored(&found), 0);
         set_segment(s, version, rank, &(struct hf_segment){.id = segment});
+    }
     leave(s, before);
 }
 
@@ -355,11 +423,16 @@ uint64_t hf_abandoned_count(struct hf_store *s)
     return n;
 }
 
-void hf_abandoned_clear(struct hf_store *s)
+void hf_abandoned_clear(struct hf_store *s, uint64_t version)
 {
     struct selection before = enter(s);
+    struct hf_tiered_use use;
 
     (void)hf_store_del(s, ABANDONED);
+    for (uint64_t rank = 0; hf_tiered_use_at(s, rank, &use); rank++) {
+        use.n_unused = 0;
+        put_use(s, version, &use);
+    }
     leave(s, before);
 }
 
@@ -392,7 +465,9 @@ void hf_abandoned_remove(struct hf_store *s, uint64_t version, const struct hf_a
     struct selection before = enter(s);
     uint64_t rank = rank_of_abandoned(s, object, false);
 
-    if (rank_of_abandoned(s, object, true) > rank)
+    if (rank_of_abandoned(s, object, true) > rank) {
         hf_store_stream_cut(s, ABANDONED, version, rank, 1);
+        count_use(s, version, object->name, 0, -1);
+    }
     leave(s, before);
 }

@@ -13,6 +13,7 @@ bool rebalance_can_use_stores(struct hf_tool *tool, const struct hf_listing *l, 
     redisReply *url = wanted ? redisCommand(own, "CONFIG GET tier-url") : NULL;
     redisReply *info = url ? redisCommand(own, "INFO archive") : NULL;
     redisReply *tier = info ? redisCommand(own, "HF.TIER STATUS") : NULL;
+    redisReply *keys = tier ? redisCommand(own, "HF.TIER KEYS") : NULL;
     struct hf_slice archive = tier ? hf_info_field(info, "archive_node_error") : hf_slice(NULL, 0);
     redisReply *replies[] = {wanted, url, info, tier};
 
@@ -25,6 +26,8 @@ bool rebalance_can_use_stores(struct hf_tool *tool, const struct hf_listing *l, 
     else if (tier && strcmp(hf_tool_text(url, "tier-url"), hf_tool_text(wanted, "tier-url")) != 0 &&
              *hf_tool_text(wanted, "tier-url"))
         snprintf(why, why_size, "its tier-url differs from that of %s", voter->name);
+    else if (keys && *hf_tool_text(keys, "node-error"))
+        snprintf(why, why_size, "it cannot use the tier: %s", hf_tool_text(keys, "node-error"));
     else if (tier && *hf_tool_text(tier, "node-error"))
         snprintf(why, why_size, "it cannot use the tier: %s", hf_tool_text(tier, "node-error"));
     for (size_t i = 0; i < sizeof replies / sizeof replies[0]; i++) {
@@ -32,6 +35,7 @@ bool rebalance_can_use_stores(struct hf_tool *tool, const struct hf_listing *l, 
             snprintf(why, why_size, "its archive and tier cannot be checked: %s", replies[i]->str);
         freeReplyObject(replies[i]);
     }
+    freeReplyObject(keys);
     redisFree(own);
     redisFree(other);
     return !*why;

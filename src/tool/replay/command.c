@@ -9,6 +9,7 @@ static const struct {
     int (*run)(struct hf_tool *tool, int argc, char **argv);
 } subcommands[] = {
     {"delete", "delete the history of a cluster that no longer exists", hf_archive_delete_command},
+    {"encrypt", "make an encrypted object of the tier from a restored segment", hf_archive_encrypt_command},
     {"list", "print the moments that can be restored", hf_archive_list_command},
     {"status", "ask a node for the newest restorable moment and any failure", hf_archive_status_command},
     {"verify", "restore the archive into a scratch folder, and compare the digests", hf_archive_verify},

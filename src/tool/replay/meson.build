@@ -4,6 +4,7 @@ sources = files(
   'counterpart.c',
   'cut.c',
   'delete.c',
+  'encrypt.c',
   'fetch.c',
   'folder.c',
   'lineage.c',

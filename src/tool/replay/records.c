@@ -5,6 +5,7 @@
 #include "base/crashpoint.h"
 #include "base/mem.h"
 #include "inspect/blocks.h"
+#include "records/tiered.h"
 #include "tool/stop.h"
 
 #include <inttypes.h>
@@ -27,6 +28,7 @@ struct records {
     struct manifest *manifests;   /* for each base of the catalog */
     size_t own;                   /* the base of the replay */
     struct hf_buf in_tier;        /* u64 ids of the segments whose objects were verified */
+    char lacking[HF_KEY_ID_SIZE]; /* the missing key that was reported last */
     struct hf_segment_files files;
     struct hf_tool_progress progress;
     /* The segment whose bytes are arriving. */
@@ -142,7 +144,7 @@ static int read_object(struct records *r)
 
         n = r->segment.length - at < TIER_READ_BYTES ? r->segment.length - at : TIER_READ_BYTES;
         do
-            rc = r->tier->get(r->tier, r->segment.object, at, bytes, n, &r->call);
+            rc = hf_tiered_get(r->tier, r->catalog->archive.keys, r->segment.object, at, bytes, n, &r->call);
         while (rc != 0 && !hf_archive_is_permanent(rc) && should_retry && should_retry(++failures, rc, r->call.why));
         if (rc == 0)
             rc = take_bytes(r, hf_slice(bytes, n));
@@ -155,7 +157,12 @@ static bool is_in_tier(struct records *r)
 {
     int rc = r->tier && r->segment.place == HF_SEGMENT_REMOTE ? read_object(r) : HF_E_NOENT;
 
-    if (rc != 0 && !hf_archive_is_permanent(rc) && !hf_tool_is_stopped()) {
+    if (rc == HF_E_LOCKED && (!*r->lacking || !strstr(r->segment.object, r->lacking))) {
+        (void)hf_tiered_key_id(r->segment.object, r->lacking);
+        hf_tool_error("warning: objects of the tier need the key %s, which was not given, so the archive's copies are "
+                      "used",
+                      r->lacking);
+    } else if (rc != 0 && !hf_archive_is_permanent(rc) && !hf_tool_is_stopped()) {
         hf_tool_error("warning: cannot read the tier, so the archive's copies are used: %s", r->call.why);
         r->tier = NULL;
     }

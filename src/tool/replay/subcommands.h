@@ -6,6 +6,7 @@
 
 int hf_archive_list_command(struct hf_tool *tool, int argc, char **argv);
 int hf_archive_delete_command(struct hf_tool *tool, int argc, char **argv);
+int hf_archive_encrypt_command(struct hf_tool *tool, int argc, char **argv);
 int hf_archive_verify(struct hf_tool *tool, int argc, char **argv);
 
 #endif

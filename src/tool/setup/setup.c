@@ -83,7 +83,7 @@ static void print_help(void)
            "                              Without machines, it changes the folders of the cluster in DIR\n"
            "      --archive URL           continuous backup to s3://BUCKET/PREFIX, or to the absolute path of a\n"
            "                              directory that the machines share\n"
-           "      --archive-key-file FILE encrypt the archive with this key, which is copied to every machine\n"
+           "      --archive-key-file FILE encrypt the archive and the tier with this key, which every machine gets\n"
            "      --tier URL              tiered storage for topics, in such a bucket or directory\n"
            "      --set NAME=VALUE        any other setting, such as archive-region=eu-central-1; may be repeated\n"
            "      --merge BASE OLD NEW    used by the install scripts: print the settings of the file NEW, with\n"

@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "records/internal.h"
+#include "records/tiered.h"
 #include "sim/world.h"
 #include "store/store.h"
 
@@ -443,6 +444,46 @@ START_TEST(objects_are_abandoned_when_replaced_or_dropped)
 }
 END_TEST
 
+static void expect_use(uint64_t n_objects, uint64_t n_unused)
+{
+    struct hf_tiered_use use;
+
+    ck_assert(!hf_tiered_use_at(store, 1, &use) && hf_tiered_use_at(store, 0, &use));
+    ck_assert_str_eq(use.id, "0123456789abcdef");
+    ck_assert_uint_eq(use.n_objects, n_objects);
+    ck_assert_uint_eq(use.n_unused, n_unused);
+}
+
+START_TEST(a_key_is_needed_until_its_last_object_is_deleted)
+{
+    uint64_t a = new_segment("a").segment, b = new_segment("b").segment;
+    struct hf_abandoned_object object;
+    struct hf_tiered_use use;
+
+    hf_segment_name_object(store, 1, a, "clear.seg");
+    hf_segment_advance(store, &changes, 1, a, HF_SEGMENT_UPLOADED);
+    ck_assert(!hf_tiered_use_at(store, 0, &use));
+    hf_segment_name_object(store, 1, a, "a1.0123456789abcdef.seg");
+    expect_use(0, 0);
+    hf_segment_name_object(store, 1, a, "a2.0123456789abcdef.seg");
+    hf_segment_advance(store, &changes, 1, a, HF_SEGMENT_UPLOADED);
+    hf_segment_advance(store, &changes, 1, a, HF_SEGMENT_REMOTE);
+    hf_segment_name_object(store, 1, b, "b.0123456789abcdef.seg");
+    hf_segment_advance(store, &changes, 1, b, HF_SEGMENT_UPLOADED);
+    expect_use(2, 1);
+    hf_segment_drop(store, &changes, 1, a);
+    expect_use(1, 2);
+    ck_assert(hf_abandoned_next(store, NULL, &object));
+    hf_abandoned_remove(store, 1, &object);
+    hf_abandoned_remove(store, 1, &object);
+    expect_use(1, 1);
+    hf_abandoned_clear(store, 1);
+    expect_use(1, 0);
+    hf_segment_make_local(store, 1, b);
+    expect_use(0, 0);
+}
+END_TEST
+
 START_TEST(the_file_of_a_remote_segment_waits_for_the_tier)
 {
     struct hf_block block = new_segment("tiered");
@@ -488,6 +529,7 @@ int main(void)
     tcase_add_loop_test(c, blocks_are_written_during_the_deletion_of_a_large_file, 0, 2);
     tcase_add_test(c, cleaning_spares_the_files_of_later_states);
     tcase_add_test(c, objects_are_abandoned_when_replaced_or_dropped);
+    tcase_add_test(c, a_key_is_needed_until_its_last_object_is_deleted);
     tcase_add_test(c, the_file_of_a_remote_segment_waits_for_the_tier);
     suite_add_tcase(suite, c);
     srunner_run_all(runner, CK_NORMAL);
