@@ -31,6 +31,7 @@ sources = files(
   'targets.c',
   'tenants.c',
   'terminal.c',
+  'tier_status.c',
   'times.c',
   'top.c',
   'upgrade.c',

@@ -13,6 +13,7 @@
 #include "tool/shards.h"
 #include "tool/site_status.h"
 #include "tool/space_status.h"
+#include "tool/tier_status.h"
 #include "tool/tools.h"
 
 #include <inttypes.h>
@@ -70,6 +71,7 @@ struct node {
     struct copy copies[COPIES_MAX];
     uint64_t lag;           /* entries behind the leader's commit index */
     redisReply *space;      /* of HF.SPACE, or NULL */
+    redisReply *tier_keys;  /* of HF.TIER KEYS, or NULL */
     int64_t clock_ahead_ms; /* its wall clock less that of the others */
 };
 
@@ -305,6 +307,7 @@ static redisReply *ask(const struct hf_tool *tool, struct survey *s, struct node
         info = NULL;
     } else {
         node->space = brief ? NULL : ask_state(tool, node, &link, "HF.SPACE 5", &info);
+        node->tier_keys = node->space ? ask_state(tool, node, &link, "HF.TIER KEYS", &info) : NULL;
         if (!brief || hf_info_number(info, "shards") > 1)
             ask_for_shards(s, node, link, info);
     }
@@ -715,6 +718,15 @@ static void put_tenants(struct hf_buf *out, const struct survey *s)
 }
 
 /* The reply of the leader, or else of the first node that has one. */
+static const redisReply *tier_keys_of(const struct survey *s)
+{
+    const redisReply *keys = s->leader ? s->leader->tier_keys : NULL;
+
+    for (uint32_t i = 0; i < s->n && !keys; i++)
+        keys = s->nodes[i].tier_keys;
+    return keys;
+}
+
 static const redisReply *space_of(const struct survey *s)
 {
     for (uint32_t i = 0; s->leader == NULL && i < s->n; i++)
@@ -851,6 +863,10 @@ static void print_table(const struct survey *s)
         if (!s->nodes[i].is_duplicate && *s->nodes[i].archive_error)
             printf("warning: node %s cannot use the archive: %s\n", HF_NODE_LABEL(s->nodes[i].id),
                    s->nodes[i].archive_error);
+    hf_tier_status_print(tier_keys_of(s));
+    for (uint32_t i = 0; i < s->n; i++)
+        if (!s->nodes[i].is_duplicate)
+            hf_tier_status_print_node(s->nodes[i].id, s->nodes[i].tier_keys, tier_keys_of(s));
     for (uint32_t i = 0; i < s->n; i++)
         print_last_fault(&s->nodes[i]);
     for (uint32_t i = 0; i < s->n; i++) {
@@ -969,6 +985,7 @@ static void put_json(struct hf_buf *out, const struct survey *s)
             hf_json_member(out, "problem", node->problem, HF_JSON_TOOL);
             hf_json_member(out, "warning", node->warning, HF_JSON_TOOL);
             hf_json_member(out, "archive_error", node->archive_error, HF_JSON_TOOL);
+            hf_tier_status_put_node_json(out, node->tier_keys);
             print_json_connections(out, node);
             print_json_copies(out, node);
             print_json_stall(out, &node->stall);
@@ -988,6 +1005,7 @@ static void put_json(struct hf_buf *out, const struct survey *s)
     hf_space_print_json(out, space_of(s));
     hf_lost_triggers_put_json(out, space_of(s));
     put_tenants(out, s);
+    hf_tier_status_put_json(out, tier_keys_of(s));
     hf_buf_printf(out, ",\"archive\":%s", s->info ? "" : "null");
     if (s->info)
         hf_archive_print_json(out, s->info);
@@ -1004,6 +1022,7 @@ static int exit_code_of(const struct survey *s)
         n_nodes += !s->nodes[i].is_duplicate;
         n_answering += !s->nodes[i].is_duplicate && s->nodes[i].is_answering;
         has_problem = has_problem || (!s->nodes[i].is_duplicate && *s->nodes[i].problem);
+        has_problem = has_problem || *hf_tier_status_error(s->nodes[i].tier_keys);
     }
     if (n_answering == 0)
         return HF_TOOL_NO_SERVER;
@@ -1014,8 +1033,10 @@ static int exit_code_of(const struct survey *s)
 static void free_survey(struct survey *s)
 {
     freeReplyObject(s->info);
-    for (uint32_t i = 0; i < s->n; i++)
+    for (uint32_t i = 0; i < s->n; i++) {
         freeReplyObject(s->nodes[i].space);
+        freeReplyObject(s->nodes[i].tier_keys);
+    }
     hf_free(s->listing);
     hf_free(s);
 }
@@ -1122,7 +1143,7 @@ static void print_help(void)
         "can restore, and damage or divergence, with the log indexes at which the node may have returned wrong\n"
         "results. The exit status is 0 if there is a leader and every member answers without a problem, 3 if no\n"
         "node answers, and 1 otherwise. Warnings, resolved faults and a held upgrade do not affect it.\n"
-        "It is also 1 if the archive has writes that the cluster lacks.\n\n"
+        "It is also 1 if the archive has writes that the cluster lacks, or a node lacks a key of the tier.\n\n"
         "With several shards, there is such a table for each, and the exit status covers all of them. A last table\n"
         "has the slots, size, rates and nodes of each shard, and is followed by the idle nodes and current moves.\n\n"
         "%s",
