@@ -6,6 +6,7 @@ import pathlib
 import re
 import shlex
 import subprocess
+import tempfile
 
 import tiers
 from harness import HOLDFASTD, Cluster, Load, Node, at, run_tests, tool, wait_for
@@ -83,9 +84,10 @@ def layout(c):
 
 
 def test_a_drill_with_two_shards_runs_beside_production():
-    with Minio() as minio:
+    with Minio() as minio, tempfile.TemporaryDirectory() as folder:
         keys = [word for store in ("tier", "archive") for word in (f"--{store}-access-key", KEY,
                                                                    f"--{store}-secret-key", SECRET)]
+        keys += tiers.key_options(folder)
         url = f"{minio.endpoint}/{BUCKET}"
         with Sites(shards=2, extra=[*tiers.QUICK, "--tier-url", f"{url}/tier", *keys]).with_kafka() as c:
             beside(c, minio, f"{url}/archive")

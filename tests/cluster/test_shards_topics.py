@@ -7,7 +7,7 @@ import tempfile
 from harness import SUITE, at, run_tests, wait_for
 from replies import as_map, error_of
 from shards import Machines, Sharded
-from tiers import QUICK, files_of, objects_in, status, value
+from tiers import QUICK, files_of, key_options, keys, objects_in, status, value
 from tool_runs import succeed
 
 RECORDS = 24
@@ -35,9 +35,9 @@ def check(node, partitions):
 
 @functools.cache
 def split_cluster():
-    """`a` is in the tier, except for its open segments. `tagged` is in the files, and in a backup of one shard."""
+    """`a` is in the encrypted tier, except for open segments. `tagged` is in files, and in a backup of one shard."""
     tier = SUITE.enter_context(tempfile.TemporaryDirectory())
-    c = SUITE.enter_context(Sharded(1, voters=1, room=2, extra=QUICK + ["--tier-url", tier]))
+    c = SUITE.enter_context(Sharded(1, voters=1, room=2, extra=[*QUICK, "--tier-url", tier, *key_options(tier)]))
     c.tier, node = tier, c.nodes[0]
     wait_for("the tier", lambda: status(node)["configured"])
     node.call("CONFIG", "SET", "topic-block-bytes", 4000, "topic-segment-bytes", 16000, "topic-partitions", 2)
@@ -68,6 +68,11 @@ def test_each_shard_keeps_the_files_of_its_partitions():
         check(node, PARTITIONS)
     succeed("check", *at(parent))
     assert len(c.objects) >= 4 and objects_in(c.tier) == c.objects
+    for node, partition in (parent, 1), (child, 0):
+        key, = map(as_map, keys(node)["keys"])
+        assert (key["objects"], key["unused-objects"]) == (sum(s["state"] == "remote"
+                                                               for s in segments(node, "a", partition)), 0)
+    assert succeed("status", *at(parent)).count(f"tier: key {key['id']} is needed") == 2
 
 
 def test_an_imported_topic_keeps_its_tag():

@@ -224,7 +224,8 @@ def add_every_type(conn):
 
 def test_an_export_has_all_of_one_tenant_and_nothing_else():
     """R645, R647"""
-    with Directory() as tier, Cluster(1, extra=[*tiers.QUICK, "--tier-url", f"file://{tier.scratch}"]) as c:
+    with Directory() as tier, Cluster(1, extra=[*tiers.QUICK, "--tier-url", f"file://{tier.scratch}",
+                                                *tiers.key_options(tier.scratch)]) as c:
         node, path = c.leader(), f"{c.dir}/export"
         node.call("CONFIG", "SET", "topic-block-bytes", 4000)
         node.call("ACL", "SETUSER", "FOREIGN-user", "on", ">password", "~*", "+@all")

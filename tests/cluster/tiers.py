@@ -1,11 +1,20 @@
 """A topic `t` whose segments move to the tier, and the state of its segments."""
 import glob
 import os
+import tempfile
 
 from harness import wait_for
 from replies import as_map
 
 QUICK = ["--commit-interval", "50", "--tier-grace", "0"]
+
+
+def key_options(folder):
+    """The options of a node for a new key file in this folder."""
+    descriptor, path = tempfile.mkstemp(dir=folder)
+    with open(descriptor, "w", encoding="ascii") as f:
+        f.write(os.urandom(32).hex() + "\n")
+    return ["--archive-key-file", path]
 
 
 def objects_in(folder):
@@ -50,6 +59,10 @@ def check(node, first, end):
 
 def status(node):
     return as_map(node.call("HF.TIER", "STATUS"))
+
+
+def keys(node):
+    return as_map(node.call("HF.TIER", "KEYS"))
 
 
 def segments(node):
