@@ -1,6 +1,6 @@
 /* test_tiered.c: the format of encrypted objects in the tier. */
+#include "../archive/memory_store.h"
 #include "base/mem.h"
-#include "memory_store.h"
 #include "records/tiered.h"
 
 #include <check.h>
