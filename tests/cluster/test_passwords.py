@@ -1,132 +1,222 @@
 #!/usr/bin/env python3
-"""Passwords that come from settings: their revocation, and nodes that do not know yet whether one is required.
+"""The passwords of `default` and the users of ACL files are replicated, and a node's configuration only changes them.
+Also nodes that do not know yet whether a password is required.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_passwords.py [part of a test's name ...]"""
-import hashlib
+import contextlib
 import json
 import os
+import pathlib
 import shutil
 import tempfile
 import urllib.request
 
-from harness import HOLDFASTD, PATIENCE, Cluster, run_tests, wait_for
+from harness import HOLDFASTD, PATIENCE, Cluster, at, run_tests, wait_for
 from operations import SMALL, cut_journals
+from passwords import OLD, accepts, digest, is_open, restart, shown, valid
 from releases import old_server
 from replies import connect_as, outcome
+from shards import Sharded
+from tool_runs import succeed
 
-OLD = ["--requirepass", "old"]
-REVOKED = "the requirepass of this node was revoked"
-
-
-def digest(password):
-    return hashlib.sha256(password.encode()).hexdigest()
+NOT_VALID = "is not a password of the cluster"
 
 
-def accepts(node, password):
-    said = outcome(node.conn(), "AUTH", password)
-    assert said == "OK" or said.startswith("WRONGPASS"), said
-    return said == "OK"
+def warning_of(node, password):
+    return node.info("raft", password).get("raft_warning", "")
 
 
-def is_open(node):
-    return outcome(node.conn(), "PING") == "PONG"
+def test_both_settings_replace_the_passwords_on_all_nodes():
+    with Cluster(3, room=1) as c:
+        conn, away = c.followers()[0].conn(), c.followers()[1]
+        away.kill()
+        for setting in ("requirepass", "cluster-requirepass"):
+            assert conn.call("ACL", "SETUSER", "default", ">of-user") == "OK"
+            assert conn.call("CONFIG", "SET", setting, setting) == "OK"
+            assert valid(c.up(), "of-user", "requirepass", "cluster-requirepass") == {setting}
+            assert conn.call("CONFIG", "GET", "*requirepass")[1::2] == [b"#" + digest(setting).encode()] * 2
+        assert conn.call("ACL", "SETUSER", "default", ">new") == "OK"
+        assert valid(c.up(), "cluster-requirepass", "new") == {"cluster-requirepass", "new"}
+        assert conn.call("ACL", "SETUSER", "default", "<cluster-requirepass") == "OK"
+        away.start().wait_ready(), c.add("late").wait_ready()
+        assert valid(c.nodes, "cluster-requirepass", "new") == {"new"}
+        assert conn.call("CONFIG", "SET", "requirepass", "") == "OK" and shown(conn) == {"nopass"}
+        wait_for("all nodes to be open", lambda: all(map(is_open, c.nodes)))
 
 
-def shown(conn):
-    """The passwords of `default` in ACL LIST, which ACL GETUSER must agree with."""
-    line = next(x.decode() for x in conn.call("ACL", "LIST") if x.startswith(b"user default "))
-    hashes = {word[1:] for word in line.split() if word.startswith("#")}
-    user = conn.call("ACL", "GETUSER", "default")
-    assert {h.decode() for h in user[3]} == hashes and (b"nopass" in user[1]) == ("nopass" in line)
-    return hashes | ({"nopass"} if "nopass" in line else set())
-
-
-def restart(node, *extra):
-    if node.alive():
-        node.kill()
-    node.extra = list(extra)
-    return node.start().wait_ready()
-
-
-def test_a_reset_revokes_on_every_node_and_after_restarts():
+def test_only_a_changed_value_has_an_effect_and_none_revives_a_password():
+    everything = ("old", "set", "edited", "stranger", "rescue")
     with Cluster(3, room=1) as c:
         one, two, three = c.nodes
-        restart(one, *OLD), restart(two, *OLD), restart(three, "--requirepass", "only-three")
-        conn = connect_as(one, "old")
-        assert conn.call("CONFIG", "SET", "cluster-requirepass", "of-all") == "OK"
-        wait_for("the three passwords", lambda: conn.call("ACL", "LIST")[0].count(b"#") == 3)
-        assert shown(conn) == {digest(p) for p in ("old", "only-three", "of-all")}
-        three.kill()
-        wait_for("a leader", lambda: outcome(conn, "SET", "a", 1) == "OK")
-        assert conn.call("ACL", "SETUSER", "default", "resetpass", ">new") == "OK"
-        for node in (two, one):
-            assert not accepts(node, "old") and not accepts(node, "of-all") and accepts(node, "new")
-        assert shown(conn) == {digest("new")}
-        assert conn.call("CONFIG", "GET", "cluster-requirepass")[1] == b""
-        assert not accepts(three.start().wait_ready(), "only-three"), "it was down during the reset"
-        assert not accepts(restart(two, *OLD), "old") and not is_open(two)
-        wait_for("the warning", lambda: REVOKED in two.log_text())
-        late = c.add("late", ["--requirepass", "never-registered"]).wait_ready()
-        assert not accepts(late, "never-registered") and accepts(late, "new")
-        # A password that is given after the reset is valid.
-        assert accepts(restart(three, "--requirepass", "fresh"), "fresh")
-        assert connect_as(two, "new").call("CONFIG", "SET", "requirepass", "old") == "OK" and accepts(two, "old")
-        conn = connect_as(one, "new")
-        wait_for("the new passwords", lambda: conn.call("ACL", "LIST")[0].count(b"#") == 3)
-        assert shown(conn) == {digest(p) for p in ("new", "old", "fresh")}
-        conn.call("HF.MEMBER", "REMOVE", "3")
-        three.wait_end()
-        c.forget(three)
-        wait_for("the former member's password to go", lambda: digest("fresh") not in str(conn.call("ACL", "LIST")))
+        restart(one, *OLD)
+        assert valid(c.nodes, *everything) == {"old"}
+        restart(two, *OLD)
+        assert connect_as(three, "old").call("CONFIG", "SET", "requirepass", "set") == "OK"
+        restart(one, *OLD).wait_log(NOT_VALID)
+        assert valid(c.nodes, *everything) == {"set"} and warning_of(one, "set") == ""
+
+        restart(one, "--requirepass", "edited")
+        assert valid(c.nodes, *everything) == {"edited"} and warning_of(one, "edited") == ""
+        for node, password in (one, "old"), (three, "set"):  # one that it has had, and one that only the cluster knows
+            restart(node, "--requirepass", password)
+            assert valid(c.nodes, *everything) == {"edited"} and NOT_VALID in warning_of(node, "edited")
+        restart(two).wait_log("the cluster keeps its passwords")
+
+        late = c.add("late", ["--requirepass", "stranger"]).wait_ready()
+        assert valid(c.nodes, *everything) == {"edited"} and NOT_VALID in warning_of(late, "edited")
+        wait_for("its record", lambda: os.path.exists(os.path.join(late.dir, "configured")))
+        restart(late, *late.extra)
+        assert valid(c.nodes, *everything) == {"edited"}
+
+        restart(one, "--requirepass", "stranger", "--rescue-password", "rescue")
+        wait_for("the rescue", lambda: accepts(one, "rescue"))
+        assert valid(c.nodes, *everything) == {"rescue"}
 
 
-def test_each_rule_revokes_each_setting():
-    rules = (["resetpass"], ["<old"], ["!" + digest("old")], ["reset", "on", "~*", "+@all"])
-    with Cluster(1) as c:
-        node, conn = c.leader(), c.leader().conn()
-        for setting in ("requirepass", "cluster-requirepass"):
-            for rule in rules:
-                assert conn.call("CONFIG", "SET", setting, "old") == "OK"
-                assert shown(conn) == {digest("old")} and accepts(node, "old")
-                assert outcome(conn, "ACL", "SETUSER", "default", *rule, "<none").endswith("does not exist")
-                assert accepts(node, "old"), "all rules or none"
-                assert conn.call("ACL", "SETUSER", "default", *rule) == "OK"
-                assert shown(conn) == set() and not accepts(node, "old") and not is_open(node), (setting, rule)
-                assert outcome(conn, "ACL", "SETUSER", "default", "<old").endswith("does not exist")
-                assert conn.call("CONFIG", "SET", setting, "") == "OK"
-                assert conn.call("ACL", "SETUSER", "default", "nopass") == "OK" and is_open(node)
-        # One password goes and the other stays; nopass is never accepted without effect.
-        assert conn.call("CONFIG", "SET", "requirepass", "old", "cluster-requirepass", "new") == "OK"
-        assert conn.call("ACL", "SETUSER", "default", "<old", "-keys") == "OK"
-        assert not accepts(node, "old") and accepts(node, "new")
-        assert "node 1, which has a requirepass" in outcome(conn, "ACL", "SETUSER", "default", "nopass")
-        assert conn.call("CONFIG", "SET", "requirepass", "") == "OK"
-        assert conn.call("ACL", "SETUSER", "default", "nopass") == "OK" and is_open(node) and shown(conn) == {"nopass"}
-
-
-def test_a_password_set_without_a_leader_does_not_undo_a_later_reset():
-    with Cluster(3) as c:
-        leader, (node, other) = c.leader(), c.followers()
-        conn = node.conn()
-        assert conn.call("GET", "a") is None
-        leader.pause(), other.pause()
-        wait_for("the loss of the leader", lambda: node.info()["raft_leader_id"] == "0")
-        assert conn.call("CONFIG", "SET", "requirepass", "old") == "OK" and accepts(node, "old")
-        conn.send("ACL", "SETUSER", "default", "resetpass", ">new")
-        leader.resume(), other.resume()
-        said = conn.read()
-        wait_for("the reset", lambda: said == "OK" or conn.call("ACL", "SETUSER", "default", "resetpass", ">new"))
-        assert not accepts(node, "old")
-        wait_for("the warning", lambda: REVOKED in node.log_text())
-        assert not accepts(node, "old")
-
-
-def test_a_revoked_password_outlasts_many_rotations():
+def test_a_node_that_gets_the_new_password_does_not_end_a_rotation():
     with Cluster(1, extra=OLD) as c:
-        conn = connect_as(c.nodes[0], "old")
+        node = c.nodes[0]
+        assert connect_as(node, "old").call("ACL", "SETUSER", "default", ">new") == "OK"
+        assert valid([restart(node, "--requirepass", "new")], "old", "new") == {"old", "new"}
+
+
+def test_a_replaced_password_outlasts_many_rotations():
+    with Cluster(1, extra=OLD) as c:
+        conn = connect_as(restart(c.nodes[0], "--requirepass", "edited"), "edited")
         for i in range(300):
             conn.send("ACL", "SETUSER", "default", "resetpass", f">new-{i}")
         assert [conn.read() for _ in range(300)] == ["OK"] * 300
-        assert not accepts(restart(c.nodes[0], *OLD), "old") and accepts(c.nodes[0], "new-299")
+        for password in "edited", "old":
+            restart(c.nodes[0], "--requirepass", password)
+            assert valid(c.nodes, "old", "edited", "new-299") == {"new-299"}
+
+
+def test_a_changed_value_reaches_all_shards():
+    with Sharded(2, 1, OLD) as c:
+        second = c.nodes[1]
+        restart(second, *second.extra, "--requirepass", "new")
+        assert valid(c.nodes, "old", "new") == {"new"}
+
+
+def test_logins_work_without_a_leader():
+    with Cluster(3, extra=OLD) as c:
+        node = c.nodes[0]
+        assert connect_as(node, "old").call("CONFIG", "SET", "requirepass", "new") == "OK"
+        assert not c.stop_cleanly()
+        conn = wait_for("a login", lambda: connect_as(node.start() if not node.alive() else node, "new"))
+        assert conn.call("PING") == "PONG" and outcome(node.conn(), "AUTH", "old").startswith("LOADING")
+        assert outcome(conn, "CONFIG", "SET", "requirepass", "lost").startswith(("NOLEADER", "UNKNOWN"))
+        c.nodes[1].start().wait_ready()
+        assert node.wait_ready() and conn.call("GET", "a") is None, "the login is still valid"
+
+
+def test_the_configured_password_guards_a_node_until_it_has_the_state():
+    with Cluster(3, extra=OLD) as c:
+        node = c.nodes[0]
+        assert not c.stop_cleanly()
+        shutil.rmtree(node.dir)
+        conn = wait_for("the client port", node.start().conn)
+        assert outcome(conn, "INFO").startswith("NOAUTH") and conn.call("AUTH", "old") == "OK"
+        assert outcome(node.conn(), "AUTH", "other") != "OK"
+
+
+def test_a_login_without_a_leader_ends_if_the_password_was_replaced():
+    with Cluster(3, extra=OLD) as c:
+        leader = c.settle(password="old")
+        node, other = (n for n in c.nodes if n is not leader)
+        node.stop()
+        assert connect_as(leader, "old").call("CONFIG", "SET", "requirepass", "new") == "OK"
+        leader.pause(), other.pause()
+        conn = wait_for("the client port", node.start().conn)
+        assert conn.call("AUTH", "old") == "OK"
+        leader.resume(), other.resume()
+        wait_for("the end of the login", lambda: outcome(conn, "PING").startswith("NOAUTH"))
+        assert conn.call("AUTH", "new") == "OK"
+
+
+def test_a_restored_cluster_has_the_passwords_of_the_backup():
+    with Cluster(1, extra=OLD) as c:
+        node, backup = c.nodes[0], os.path.join(c.dir, "backup")
+        assert connect_as(node, "old").call("CONFIG", "SET", "requirepass", "new") == "OK"
+        succeed("backup", "--out", backup, "-a", "new", *at(node))
+        c.extra = []
+        for configured, expected in ("", "new"), ("old", "new"), ("own", "own"):
+            node.kill()
+            node.dir = os.path.join(c.dir, f"restored-{configured}")
+            succeed("restore", backup, "--dir", node.dir, "--peer-address", f"127.0.0.1:{node.peer_port}")
+            assert valid([restart(node, "--requirepass", configured)], "old", "new", "own") == {expected}
+
+
+@contextlib.contextmanager
+def with_acl_file(n, text, *extra):
+    """Yields the cluster, and a function that writes the file."""
+    with tempfile.TemporaryDirectory() as folder:
+        path = pathlib.Path(folder, "users.acl")
+        path.write_text(text, encoding="ascii")
+        with Cluster(n, extra=[*OLD, "--aclfile", str(path), *extra]) as c:
+            yield c, path
+
+
+def logs_in(node, *login):
+    return outcome(node.conn(), "AUTH", *login) == "OK"
+
+
+def test_a_changed_acl_file_takes_effect_once():
+    lines = {name: f"user {name} on >{name} +get\n" for name in ("ann", "bob", "cid", "dan")}
+    with with_acl_file(3, "".join(lines.values())) as (c, path):
+        one, two, three = c.nodes
+        conn = connect_as(three, "old")
+        assert conn.call("ACL", "SETUSER", "by-command", "on", ">x") == "OK"
+        assert conn.call("ACL", "SETUSER", "bob", "resetpass", ">rotated") == "OK"
+        assert conn.call("ACL", "DELUSER", "cid") == 1
+        restart(one)
+        assert conn.call("ACL", "USERS") == [b"ann", b"bob", b"by-command", b"dan", b"default"]
+
+        before = path.read_text(encoding="ascii")
+        path.write_text(f"user bob on >bob +get +set\n{lines['cid']}user dan on >edited\nuser eve on >eve", "ascii")
+        restart(one).wait_log("a user was removed from this node's configuration node=1 user=ann")
+        assert conn.call("ACL", "USERS") == [b"bob", b"by-command", b"dan", b"default", b"eve"]
+        assert b"+set" in conn.call("ACL", "GETUSER", "bob")[5]
+        assert [logs_in(two, *login.split()) for login in ("bob rotated", "bob bob", "dan edited", "dan dan",
+                                                           "ann ann")] == [True, False, True, False, False]
+
+        assert conn.call("ACL", "SETUSER", "ann", "on", ">again") == "OK" and conn.call("ACL", "DELUSER", "eve") == 1
+        restart(two)  # the same change arrives from another node
+        assert conn.call("ACL", "USERS") == [b"ann", b"bob", b"by-command", b"dan", b"default"]
+        assert conn.call("ACL", "SETUSER", "eve", "on") == "OK"
+        path.write_text(before, encoding="ascii")
+        restart(two)
+        assert b"eve" not in conn.call("ACL", "USERS") and valid(c.nodes, "old") == {"old"}
+
+
+def test_a_refused_acl_file_is_reported_and_changes_nothing():
+    with with_acl_file(1, "user ann on >ann\n") as (c, path):
+        path.write_text("user bob on tenant=absent\n", encoding="ascii")
+        node = restart(c.nodes[0], "--requirepass", "new")
+        node.wait_log("tenant 'absent' does not exist")
+        assert "are not in effect" in warning_of(node, "new") and logs_in(node, "ann", "ann")
+        path.write_text("user bob on\n", encoding="ascii")
+        assert connect_as(restart(node, *node.extra), "new").call("ACL", "USERS") == [b"bob", b"default"]
+
+
+def test_acl_load_and_save():
+    with with_acl_file(1, "user default on >listed ~* +@all\n") as (c, path):
+        def load(text):
+            path.write_text(text, encoding="ascii")
+            return outcome(conn, "ACL", "LOAD")
+
+        node = c.nodes[0]
+        conn = connect_as(node, "old")
+        for text in ("user ann on", "user default on nopass ~* +@all"):  # neither opens the cluster
+            assert valid(c.nodes, "old", "listed") == {"old", "listed"} and load(text) == "OK"
+        assert load("user default on >new ~* +@all") == "OK" and valid(c.nodes, "old", "listed", "new") == {"new"}
+        assert "a password that was replaced" in load("user default on >listed ~* +@all\nuser eve on")
+        restart(node).wait_log("a password that was replaced")
+        assert valid(c.nodes, "old", "listed", "new") == {"new"}
+
+        conn = connect_as(node, "new")
+        assert conn.call("ACL", "SETUSER", "saved", "on") == "OK" and conn.call("ACL", "SAVE") == "OK"
+        assert digest("new") in path.read_text(encoding="ascii") and conn.call("ACL", "DELUSER", "saved") == 1
+        assert connect_as(restart(node), "new").call("ACL", "USERS") == [b"default"]
 
 
 def test_followers_refuse_a_revoked_password_at_once():
@@ -142,37 +232,6 @@ def test_followers_refuse_a_revoked_password_at_once():
             for conn in followers:
                 reply = wait_for("a follower to apply the revocation", lambda: verdict(conn, i))
                 assert reply.startswith("WRONGPASS"), reply
-
-
-def test_acl_load_revokes_and_acl_save_shows_all_passwords():
-    with tempfile.TemporaryDirectory() as folder:
-        path = os.path.join(folder, "users.acl")
-
-        def load(text):
-            with open(path, "w", encoding="ascii") as f:
-                f.write(text)
-            return outcome(conn, "ACL", "LOAD")
-
-        with open(path, "w", encoding="ascii") as f:
-            f.write("# nobody yet\n")
-        with Cluster(1, extra=[*OLD, "--aclfile", path]) as c:
-            node, extra = c.nodes[0], c.nodes[0].extra
-            conn = connect_as(node, "old")
-            wait_for("the warning", lambda: "the ACL file has no users" in node.log_text())
-            assert conn.call("CONFIG", "SET", "cluster-requirepass", "of-all") == "OK"
-            for text in ("user ann on", "user default on nopass ~* +@all"):  # neither opens the cluster
-                assert load(text) == "OK" and accepts(node, "old") and accepts(node, "of-all") and not is_open(node)
-            assert conn.call("ACL", "SAVE") == "OK"
-            with open(path, encoding="ascii") as f:
-                saved = f.read()
-            assert digest("old") in saved and digest("of-all") in saved and "nopass" not in saved
-            conn = connect_as(restart(node, *extra), "old")
-            assert load("user default on >new ~* +@all") == "OK"
-            assert not accepts(node, "old") and not accepts(node, "of-all") and shown(conn) == {digest("new")}
-            assert "no password would be valid there" in load("user ann on") and accepts(node, "new")
-            assert "differ from those of the cluster" not in node.log_text()
-            assert not accepts(restart(node, *extra), "old")
-            wait_for("the warning", lambda: "differ from those of the cluster" in node.log_text())
 
 
 def test_below_level_5_a_revocation_is_refused():

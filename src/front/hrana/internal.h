@@ -46,6 +46,7 @@ struct hf_hrana_session {
     struct hf_buf identity;     /* of the request with which it has logged in; empty = none */
     uint64_t users_era;         /* when it was opened or has logged in */
     bool has_tried_password, is_browser;
+    bool is_forwarded; /* by a proxy */
     char address[HF_HRANA_ADDRESS_BYTES];
     uint64_t ticket[2];
     struct hf_timer expiry;

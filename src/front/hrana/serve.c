@@ -224,7 +224,7 @@ static void log_in(struct hf_hrana_conn *c)
     bool is_same = s != NULL && hf_hrana_session_has_identity(s, hf_buf_slice(&c->identity));
     bool is_current = s != NULL && s->users_era == hf_hrana_users_era(c->front);
 
-    if (s == NULL || s->is_browser != is_browser ||
+    if (s == NULL || s->is_browser != is_browser || s->is_forwarded != c->call->http.is_forwarded ||
         (!has_password && (s->has_tried_password || (s->identity.len != 0 && !is_same) || !is_current))) {
         hf_hrana_session_open(c, is_browser);
         is_same = false;

@@ -139,7 +139,7 @@ void hf_hrana_session_open(struct hf_hrana_conn *c, bool is_browser)
         .own_address = own_address,
         .program = "hrana",
         .must_have_password = is_browser,
-        .is_forwarded = c->call->http.is_forwarded,
+        .is_forwarded = c->call != NULL && c->call->http.is_forwarded,
         .serves_tenants = true,
         .is_consumed_at_once = true,
         .certificate = hf_tls_is_stream(c->stream) && !is_browser ? hf_tls_stream_certificate(c->stream) : NULL};
@@ -149,6 +149,7 @@ void hf_hrana_session_open(struct hf_hrana_conn *c, bool is_browser)
                                    .conn = c,
                                    .users_era = hf_hrana_users_era(c->front),
                                    .is_browser = is_browser,
+                                   .is_forwarded = config.is_forwarded,
                                    .expiry = {.data = s, .cb = on_expiry}};
     memcpy(s->address, c->address, sizeof s->address);
     hf_stream_name(c->stream, false, own_address, sizeof own_address);

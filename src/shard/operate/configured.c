@@ -24,6 +24,7 @@
 #define LOOK_MS        20u
 #define TRY_AGAIN_MS   200u
 #define REFUSED_MS     1000u
+#define LINK_WAIT_MS   1000u /* for shard 0, after a start */
 
 #define WARNING_PASSWORD                                                                                               \
     "the requirepass in this node's configuration is not a password of the cluster, because the cluster has replaced " \
@@ -207,7 +208,10 @@ static void on_answer(void *data, const struct hf_dispatch_req *req, struct hf_s
         c->index = req->entry;
         c->is_answered = true;
     }
-    o->env->timer_start(o->env, &c->timer, error.len == 0 ? 0 : is_refused ? REFUSED_MS : TRY_AGAIN_MS);
+    o->env->timer_start(o->env, &c->timer,
+                        error.len != 0 && !is_refused ? TRY_AGAIN_MS
+                        : is_refused && is_needed     ? REFUSED_MS
+                                                      : 0);
 }
 
 static void submit(struct hf_operator *o)
@@ -215,6 +219,7 @@ static void submit(struct hf_operator *o)
     struct configured *c = &o->configured;
     struct hf_hash128 hash = hf_hash128(c->users.data, c->users.len);
     bool has_users = are_users_changed(c) || c->is_loaded;
+    struct hf_consensus_status status;
     struct hf_buf payload = {0};
     uint8_t bytes[16];
     char version[2 * sizeof bytes + 1];
@@ -222,10 +227,11 @@ static void submit(struct hf_operator *o)
     hf_store_u64(bytes, hash.low64);
     hf_store_u64(bytes + 8, hash.high64);
     hf_format_hex(version, bytes, sizeof bytes);
-    /* A new member must not lock out the clients of its cluster. A restored node has none yet. */
-    hf_buf_put_u8(&payload, c->is_forced                    ? HF_CONFIGURE_ALWAYS
-                            : c->has_record || c->was_alone ? HF_CONFIGURE_IF_NEW
-                                                            : HF_CONFIGURE_IF_OPEN);
+    /* A new member must not lock out the clients of its cluster. A restored node is alone, and has none yet. */
+    hf_consensus_status(o->consensus, &status);
+    hf_buf_put_u8(&payload, c->is_forced                             ? HF_CONFIGURE_ALWAYS
+                            : c->has_record || status.n_members == 1 ? HF_CONFIGURE_IF_NEW
+                                                                     : HF_CONFIGURE_IF_OPEN);
     hf_buf_put_slice(&payload, hf_slice_str(has_new_password(o) ? c->hash : ""));
     hf_buf_put_u8(&payload, is_first_import(c));
     hf_buf_put_slice(&payload, hf_slice_str(has_users ? version : ""));
@@ -318,7 +324,7 @@ static void on_timer(struct hf_timer *timer)
 
 void hf_operate_configured_look(struct hf_operator *o)
 {
-    if (o->configured.path != NULL && !hf_timer_is_active(&o->configured.timer))
+    if (o->configured.path != NULL)
         o->env->timer_start(o->env, &o->configured.timer, 0);
 }
 
@@ -330,10 +336,11 @@ bool hf_operate_configured_is_pending(const struct hf_operator *o)
         return false;
     if (c->users.len != 0 && !hf_rights_has_users(o->config.rights))
         return true;
+    if (!(c->is_password_changed && *c->hash) && !are_users_changed(c))
+        return false;
     /* Without shard 0 the change cannot be made, and the node serves the users that it knows. */
-    return (c->is_password_changed && *c->hash) || are_users_changed(c)
-               ? hf_consensus_shard(o->consensus) == 0 || hf_mesh_reaches_leader(o->mesh, 0)
-               : false;
+    return hf_consensus_shard(o->consensus) == 0 || hf_mesh_reaches_leader(o->mesh, 0) ||
+           o->env->boot_ms(o->env) < c->opened_ms + LINK_WAIT_MS;
 }
 
 void hf_operate_configured_load(struct hf_operator *o, struct hf_slice users)
@@ -366,16 +373,14 @@ static void hash_or_empty(const char *password, char out[HF_ACL_HASH_CHARS + 1])
 void hf_operate_configured_open(struct hf_operator *o)
 {
     struct configured *c = &o->configured;
-    struct hf_consensus_status status;
 
     c->timer = (struct hf_timer){.data = o, .cb = on_timer};
     if (o->config.password == NULL)
         return;
     HF_ASSERT(o->config.dir != NULL && o->config.rights != NULL && o->settings != NULL);
-    hf_consensus_status(o->consensus, &status);
+    c->opened_ms = o->env->boot_ms(o->env);
     c->path = hf_asprintf("%s/configured", o->config.dir);
     c->worker.name = HF_THREAD_FILES;
-    c->was_alone = status.n_members == 1;
     hash_or_empty(o->config.password, c->hash);
     hash_or_empty(o->settings->password(o->settings->data), c->kept_hash);
     hf_buf_put(&c->users, o->config.first_users.ptr, o->config.first_users.len);

@@ -49,14 +49,13 @@ struct configured {
     struct hf_buf hashes, former_users; /* from the file */
     bool has_record, is_forced;         /* the file is valid; it is empty */
     bool is_password_changed;           /* since the file was written */
-    bool was_alone;                     /* the cluster had no other member at the start */
     bool is_loaded;                     /* by ACL LOAD or SAVE, and the cluster lacks this version of the users */
     bool is_due;                        /* the file is outdated */
     bool is_busy;                       /* the command is in flight, or the file is being written */
     bool is_answered;                   /* the command has the log index `index` */
     bool is_settled;                    /* from then on, only the state decides about logins */
     bool is_password_refused, are_users_refused;
-    uint64_t index;
+    uint64_t index, opened_ms;
     struct hf_timer timer;
     struct hf_worker worker;
     struct hf_job job;

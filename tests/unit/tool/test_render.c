@@ -7,6 +7,7 @@
 #include "command/ops.h"
 #include "command/tenant_events.h"
 #include "common/common.h"
+#include "coord/configure.h"
 #include "coord/edit.h"
 #include "coord/once.h"
 #include "local/local.h"
@@ -461,6 +462,16 @@ static void render_realms(void)
     hf_buf_put_u64(&payload, 7);
     hf_buf_put_slice(&payload, hf_slice_str(HASH));
     expect(HF_OP_TENANT_SWITCH, hf_buf_slice(&payload), "HF.TENANT SWITCH acme 0 7");
+
+    payload.len = 0;
+    hf_buf_put_u8(&payload, HF_CONFIGURE_IF_NEW);
+    hf_buf_put_slice(&payload, hf_slice_str(HASH));
+    hf_buf_put_u8(&payload, 0);
+    hf_buf_put_slice(&payload, hf_slice_str("version"));
+    hf_buf_put_slice(&payload, hf_slice_str("ann"));
+    hf_buf_put_slice(&payload, hf_slice_str(""));
+    hf_buf_put_slice(&payload, hf_slice_str("on #" HASH));
+    expect(HF_OP_CONFIGURE, hf_buf_slice(&payload), "_CONFIGURE ann");
     hf_buf_free(&payload);
 }
 
