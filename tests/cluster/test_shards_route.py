@@ -223,7 +223,8 @@ def test_a_tag_places_keys_and_a_database_together():
     tenant = name_in(2, "acme")
     orders = f"{{{tenant}}}:orders"
     nodes[0].call("SQL.DATABASE", "CREATE", tenant)
-    nodes[1].call("ACL", "SETUSER", tenant, "on", ">secret", f"~{{{tenant}}}*", "+@read", "+@write", "+@transaction")
+    nodes[1].call("ACL", "SETUSER", tenant, "on", ">secret", f"~{{{tenant}}}*", f"~{{{tenant}}}:*", "+@read", "+@write",
+                  "+@transaction")
     for statement in ("CREATE TABLE t(x)", "CREATE TABLE u(x)", TRIGGER.format("t", orders), TRIGGER.format("u", "b")):
         execute_in(nodes[1], tenant, statement)
     for n, node in enumerate(nodes, 1):

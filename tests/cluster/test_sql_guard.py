@@ -4,11 +4,10 @@
 NEWER_SQLITE is the path of a libsqlite3.so.0 that is newer than the system's."""
 import json
 import os
-import re
 import resource
 import urllib.request
 
-from harness import PATIENCE, Cluster, ReplyError, Skip, at, run_tests, tool, wait_for
+from harness import PATIENCE, Cluster, ReplyError, Skip, run_tests, wait_for
 from replies import error_of, new_user, rows
 
 # RAISE with an expression needs SQLite 3.47.
@@ -103,26 +102,6 @@ def test_indexes_and_triggers_cannot_take_the_names_of_other_users():
         app.call("SQL.EXEC", "CREATE INDEX orders_a ON own (a)")
 
 
-def test_patterns_that_also_match_tables_or_topics_cause_a_warning():
-    with Cluster(1) as c:
-        node = c.node(1)
-        for rules, prefix in [
-                ("~t* +@read", "table:"), ("~T* +sql.query", "table:"), ("~t* +hf.fetch", "topic:"),
-                ("~s* +@write", "schema:"), ("~*:cache +@all", "schema:"), ("~a:* (~[f-h]r?up* +@read)", "group:"),
-                ("~tx* +@write", "txn:"), ("~t* +get +set", None), ("~T* +hf.fetch", None), ("%R~s* +@all", None),
-                ("~* +@all", None), ("%R~* +@all", None), ("~t:* ~tables* ~table +@all", None),
-                ("~table:t* ~topic:* +@all", None), ("~s* +@read", None),
-                ("~t* +@all -sql.query -sql.exec -hf.produce -hf.fetch -hf.topic -hf.group", None),
-                ("~t* +@all", "table:")]:
-            words = [rules[:4], rules[5:]] if "(" in rules else rules.split()
-            node.call("ACL", "SETUSER", "old", "reset", *words)
-            warning = re.search(r"of user old also matches (\w+:)NAME", node.call("INFO", "raft").decode())
-            assert (warning and warning[1]) == prefix, (rules, warning)
-        text = "the key pattern ~t* of user old also matches table:NAME"
-        assert text in tool("status", *at(node))[1]
-        wait_for("the warning in the log", lambda: text in node.log_text())
-
-
 def test_a_deep_full_text_query_does_not_overflow_the_stack():
     """With the usual stack of 8 MiB it takes 100,000 terms, which is slow."""
     usual = resource.getrlimit(resource.RLIMIT_STACK)
@@ -205,6 +184,5 @@ def can_count(node):
 
 if __name__ == "__main__":
     run_tests([test_permissions_and_audit_log, test_indexes_and_triggers_cannot_take_the_names_of_other_users,
-               test_patterns_that_also_match_tables_or_topics_cause_a_warning,
                test_a_deep_full_text_query_does_not_overflow_the_stack,
                test_members_with_different_versions_of_sqlite])

@@ -133,7 +133,7 @@ def test_permissions_and_logs_name_the_database():
         def code(conn, words):
             return error_of(conn, *words).split()[0]
 
-        tenant = user("tenant", "~{acme}*")
+        tenant = user("tenant", "~{acme}:*")
         checked_pipeline(tenant, [write("acme", sql) for sql in (
             "CREATE TABLE Orders(n)", "CREATE INDEX by_n ON orders(n)", "INSERT INTO orders VALUES (1)", "VACUUM",
             "CREATE VIRTUAL TABLE notes USING fts5(body)", "INSERT INTO notes VALUES ('a')", "PRAGMA user_version = 2",
@@ -153,7 +153,7 @@ def test_permissions_and_logs_name_the_database():
         assert value(old, "acme", "SELECT 1") == 1
         assert code(old, query("acme", "SELECT * FROM t")) == "SQLITE_AUTH"
         assert code(old, write("acme", "CREATE TABLE u(n)")) == "SQLITE_AUTH"
-        admin.call("ACL", "SETUSER", "old", "%R~{acme}:table:ORD*", "~{ACME}*")
+        admin.call("ACL", "SETUSER", "old", "%R~{acme}:table:ORD*", "~{ACME}:*")
         assert value(old, "acme", "SELECT count(*) FROM orders") == 1
         assert code(old, query("acme", "SELECT * FROM t")) == "SQLITE_AUTH"
         assert code(old, write("acme", "DELETE FROM orders")) == "SQLITE_AUTH"

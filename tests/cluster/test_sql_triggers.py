@@ -252,7 +252,7 @@ def test_notices_are_bounded_private_and_can_be_dismissed():
     assert json.loads(run(node, "status", "--json"))["lost_triggers"] == node.counter("sql_lost_triggers") == 120
     assert len(json.loads(run(node, "database", "notices", "--json"))) == 120
 
-    tenant = new_user(node, node, "tenant", "~{shop-7}*", "+@all")
+    tenant = new_user(node, node, "tenant", "~{shop-7}:*", "+@all")
     assert as_map(tenant.call("HF.SPACE"))["first-lost-triggers"] == [[b"shop-7", b"ORDERS", b"capture"]]
     assert error_of(tenant, "SQL.DATABASE", "DISMISS", "shop-7").startswith("NOPERM")
     assert [node.call("SQL.DATABASE", "DISMISS", "shop-7", each) for each in ("other", "", "Capture")] == [0, 0, 1]

@@ -1,7 +1,9 @@
 /* user_acls.c: DescribeAcls, CreateAcls and DeleteAcls. acl/kafka.h relates them to the rules of users. */
 #include "kafka/users.h"
 
+#include "apply/apply.h"
 #include "base/mem.h"
+#include "broker/broker.h"
 
 #include <stdlib.h>
 
@@ -193,6 +195,7 @@ static void search(struct hf_kafka_call *call)
         if (filter->principal.ptr != NULL && !hf_slice_eq(line->name, user_of(filter->principal)))
             continue;
         u = hf_acl_user_parse(line->text);
+        hf_acl_user_set_level(u, hf_state_level(hf_broker_parts(call->session->broker)->state));
         s.principal = principal_of(call, line->name);
         hf_acl_entries_visit(u, on_entry, &s);
         hf_acl_user_free(u);

@@ -32,6 +32,9 @@ struct hf_acl_user *hf_acl_user_new(void);
 struct hf_acl_user *hf_acl_user_default(void);
 /* Parses the text of hf_acl_user_describe. Words that this release does not know grant nothing. */
 struct hf_acl_user *hf_acl_user_parse(struct hf_slice text);
+/* Makes the checks of a parsed user follow the rules of this feature level instead of the latest ones, until the user
+ * is changed. Whatever checks a user of the cluster must call it. */
+void hf_acl_user_set_level(struct hf_acl_user *u, uint32_t level);
 void hf_acl_user_free(struct hf_acl_user *u); /* NULL is allowed */
 /* Applies the words of ACL SETUSER in order, atomically. On failure, returns false and sets *error to the Redis message
  * "Error in ACL SETUSER modifier '...': ...", without an error code. */
@@ -86,11 +89,12 @@ struct hf_acl_refusal {
  * hf_acl_check_key. Fills in `refusal` unless the result is HF_ACL_ALLOWED. */
 enum hf_acl_verdict hf_acl_check(const struct hf_acl_user *u, const struct hf_command *command,
                                  const struct hf_args *args, struct hf_acl_refusal *refusal);
-/* Checks one key of an internal row. With `access` 0, any access to the key suffices. u may be NULL, for a deleted
- * user. */
+/* Checks one object of an internal row, such as "topic:orders". With `access` 0, any access suffices. u may be NULL,
+ * for a deleted user. */
 enum hf_acl_verdict hf_acl_check_key(const struct hf_acl_user *u, const struct hf_command *command, struct hf_slice key,
                                      unsigned access, struct hf_acl_refusal *refusal);
-/* Reports whether the user may run a READ or WRITE command, and may read or write all keys with this prefix. */
+/* Reports whether the user may run a READ or WRITE command, and may read or write all objects with this prefix,
+ * or with "" all keys and objects. */
 bool hf_acl_reaches_all(const struct hf_acl_user *u, const struct hf_command *command, const char *prefix);
 /* hf_acl_check for a client's request. In addition, an administrative command that `+@write` grants and that affects
  * all keys or all topics needs access to them. Scripts cannot run those, so this rule is not replicated. */
@@ -99,6 +103,7 @@ enum hf_acl_verdict hf_acl_check_request(const struct hf_acl_user *u, const stru
 /* Appends the Redis error, such as "NOPERM No permissions to access a key". */
 void hf_acl_refuse(struct hf_slice user_name, const struct hf_acl_refusal *refusal, struct hf_reply *out);
 bool hf_acl_may_read(const struct hf_acl_user *u, struct hf_slice key);
+bool hf_acl_may_read_object(const struct hf_acl_user *u, struct hf_slice name); /* such as "topic:orders" */
 /* Reports whether the user may use an SQL table. Key patterns apply to "table:NAME" for rows and to "schema:NAME" for
  * changes of the schema, ignoring case as SQL does. Unless the database is `default` or empty, "{DATABASE}:" precedes
  * them, and its case matters. u may be NULL, for a deleted user. */

@@ -47,6 +47,7 @@ bool hf_caller_is_confined(struct hf_caller *c)
     if (!c->is_unconfined && c->rules == NULL) {
         c->row = hf_command_find_full(hf_slice_str(c->command));
         c->rules = hf_store_user_get(c->store, c->name, &text) ? hf_acl_user_parse(text) : hf_acl_user_new();
+        hf_acl_user_set_level(c->rules, hf_store_level(c->store));
         c->is_unconfined = hf_acl_reaches_all(c->rules, c->row, "");
     }
     return !c->is_unconfined;
@@ -55,13 +56,12 @@ bool hf_caller_is_confined(struct hf_caller *c)
 bool hf_caller_sees_topic(struct hf_caller *c, struct hf_slice topic)
 {
     struct hf_buf key = {0};
-    size_t unused;
     bool sees;
 
     if (!hf_caller_is_confined(c))
         return true;
     hf_buf_printf(&key, "topic:%.*s", (int)topic.len, (const char *)topic.ptr);
-    sees = acl_reaches(c->rules, c->row, hf_buf_slice(&key), 0, &unused);
+    sees = acl_reaches_object(c->rules, c->row, hf_buf_slice(&key));
     hf_buf_free(&key);
     return sees;
 }

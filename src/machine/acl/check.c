@@ -47,8 +47,7 @@ static bool equals(const struct acl_text *pattern, struct hf_slice text)
 
 /* test: matches, acl_covers or equals. access: enum hf_access; 0 for kinds that do not distinguish reads from writes.
  */
-static bool may_use(const struct acl_selector *s, struct hf_resource resource, unsigned access,
-                    bool (*test)(const struct acl_text *pattern, struct hf_slice name))
+static bool may_use(const struct acl_selector *s, struct hf_resource resource, unsigned access, acl_test *test)
 {
     const struct acl_grant *g = &s->grants[resource.kind];
 
@@ -65,6 +64,26 @@ static bool may_use_key(const struct acl_selector *s, struct hf_slice key, bool 
     return may_use(s, (struct hf_resource){HF_RESOURCE_KEY, key}, access, is_prefix ? acl_covers : matches);
 }
 
+static bool may_use_object(const struct acl_selector *s, struct hf_slice name, unsigned access, acl_test *test)
+{
+    const struct acl_grant *g = &s->grants[HF_RESOURCE_KEY];
+
+    if (g->has_all)
+        return true;
+    for (uint32_t i = 0; i < g->patterns.n; i++)
+        if ((g->patterns.at[i].access & access) == access && acl_test_object(&g->patterns.at[i], name, test))
+            return true;
+    return false;
+}
+
+/* Takes the arguments of hf_inside.on_key. */
+static bool may_use_visited(const struct acl_selector *s, struct hf_slice name, bool is_prefix, unsigned access)
+{
+    if (access & HF_ACCESS_KEYSPACE)
+        return may_use_key(s, name, is_prefix, access & ~HF_ACCESS_KEYSPACE);
+    return may_use_object(s, name, access, is_prefix ? acl_covers : matches);
+}
+
 static bool may_use_channel(const struct acl_selector *s, struct hf_slice channel, bool is_pattern)
 {
     return may_use(s, (struct hf_resource){HF_RESOURCE_CHANNEL, channel}, 0, is_pattern ? equals : matches);
@@ -72,7 +91,7 @@ static bool may_use_channel(const struct acl_selector *s, struct hf_slice channe
 
 /* ---- commands ------------------------------------------------------------------------------------ */
 
-static bool is_same(struct hf_slice a, struct hf_slice b)
+bool acl_is_same(struct hf_slice a, struct hf_slice b)
 {
     uint8_t diff = 0;
 
@@ -90,7 +109,7 @@ static bool may_run(const struct acl_selector *s, const struct hf_command *comma
         s->commands[command->id / 64] >> (command->id % 64) & 1)
         return true;
     for (uint32_t i = 0; i < s->n_firsts && args->n > 1; i++)
-        if (s->firsts[i].id == command->id && is_same(s->firsts[i].arg, args->at[1]))
+        if (s->firsts[i].id == command->id && acl_is_same(s->firsts[i].arg, args->at[1]))
             return true;
     return false;
 }
@@ -123,7 +142,7 @@ static bool check_odd_key(void *data, struct hf_slice key, bool is_prefix, unsig
     struct odd_keys *o = data;
 
     o->refused = key;
-    o->is_refused = !may_use_key(o->s, key, is_prefix, access);
+    o->is_refused = !may_use_visited(o->s, key, is_prefix, access);
     return !o->is_refused;
 }
 
@@ -210,11 +229,11 @@ static enum hf_acl_verdict check_stand_in(const struct hf_acl_user *u, const str
     for (uint32_t i = 0; u != NULL && i < u->n; i++) {
         if (!may_run(&u->selectors[i], row, &no_args))
             continue;
-        if (key == NULL || may_use_key(&u->selectors[i], *key, is_prefix, access))
+        if (key == NULL || may_use_visited(&u->selectors[i], *key, is_prefix, access))
             return refusal->what = HF_ACL_ALLOWED;
         *refusal = (struct hf_acl_refusal){HF_ACL_KEY, row, *key};
     }
-    if (!is_prefix && acl_kafka_allows(u, command, key, access))
+    if (!is_prefix && acl_kafka_allows(u, command, key, access & ~HF_ACCESS_KEYSPACE))
         refusal->what = HF_ACL_ALLOWED;
     else if (key != NULL && acl_kafka_allows(u, command, NULL, 0))
         *refusal = (struct hf_acl_refusal){HF_ACL_KEY, row, *key};
@@ -392,7 +411,8 @@ bool hf_acl_reaches_all(const struct hf_acl_user *u, const struct hf_command *co
     static const struct hf_args no_args;
 
     for (const struct acl_selector *s = u->selectors; s < u->selectors + u->n; s++)
-        if (may_run(s, command, &no_args) && may_use_key(s, hf_slice_str(prefix), true, acl_access_of(command)))
+        if (may_run(s, command, &no_args) &&
+            may_use_object(s, hf_slice_str(prefix), acl_access_of(command), acl_covers))
             return true;
     return false;
 }
@@ -436,6 +456,16 @@ bool acl_reaches(const struct hf_acl_user *u, const struct hf_command *command, 
             return true;
         }
     }
+    return false;
+}
+
+bool acl_reaches_object(const struct hf_acl_user *u, const struct hf_command *command, struct hf_slice name)
+{
+    static const struct hf_args no_args;
+
+    for (const struct acl_selector *s = u->selectors; s < u->selectors + u->n; s++)
+        if (may_run(s, command, &no_args) && may_use_object(s, name, 0, matches))
+            return true;
     return false;
 }
 
@@ -495,14 +525,16 @@ static bool matches_any_case(const struct acl_text *pattern, struct hf_slice tex
     return hf_glob_match(acl_slice(pattern), text, true);
 }
 
-/* The same for "{DATABASE}:...". Some head of the pattern must match the database exactly, since `acme` and `ACME` can
- * belong to different users. A star at its end may also continue in the rest. */
+/* The same for "{DATABASE}:...". acl_test_object compares the database, except below HF_LEVEL_PREFIXES. There, some
+ * head of the pattern must match it exactly, and a star at its end may also continue in the rest. */
 static bool matches_in_database(const struct acl_text *pattern, struct hf_slice text)
 {
-    size_t len = (size_t)((const uint8_t *)memchr(text.ptr, '}', text.len) - text.ptr) + 1;
+    bool is_match = matches_any_case(pattern, text);
+    size_t len;
 
-    if (!matches_any_case(pattern, text))
-        return false;
+    if (!is_match || !pattern->is_unconfined)
+        return is_match;
+    len = (size_t)((const uint8_t *)memchr(text.ptr, '}', text.len) - text.ptr) + 1;
     for (uint32_t n = 1; n <= pattern->len; n++) {
         uint32_t rest = n - (pattern->ptr[n - 1] == '*');
 
@@ -536,105 +568,50 @@ bool hf_acl_may_use_table(const struct hf_acl_user *u, struct hf_slice database,
         const struct acl_selector *s = &u->selectors[i];
 
         may = (acl_may_run_named(s, "sql.exec") || (is_read && acl_may_run_named(s, "sql.query"))) &&
-              may_use(s, (struct hf_resource){HF_RESOURCE_KEY, hf_buf_slice(&key)},
-                      is_read ? HF_ACCESS_READ : HF_ACCESS_WRITE, is_named ? matches_in_database : matches_any_case);
+              may_use_object(s, hf_buf_slice(&key), is_read ? HF_ACCESS_READ : HF_ACCESS_WRITE,
+                             is_named ? matches_in_database : matches_any_case);
     }
     hf_buf_free(&key);
     return may;
 }
 
-/* ---- patterns that match other kinds of names ---------------------------------------------------- */
+/* ---- some objects of a kind ---------------------------------------------------------------------- */
 
 /* The part of a pattern that can be needed to match the prefix of a kind. */
 #define PATTERN_HEAD_MAX 256u
 
-static const struct kind {
-    const char *prefix;
-    bool ignores_case;
-    unsigned access;         /* that a pattern needs; 0 = any */
-    const char *commands[5]; /* that use such names */
-} kinds[] = {
-    {"schema:", true, HF_ACCESS_WRITE, {"sql.exec"}},
-    {"table:", true, 0, {"sql.query", "sql.exec"}},
-    {"topic:", false, 0, {"hf.produce", "hf.fetch", "hf.topic", "hf.group"}},
-    {"group:", false, 0, {"hf.group"}},
-    {"txn:", false, HF_ACCESS_WRITE, {"hf.produce"}},
-};
-
-static bool matches_some(const struct acl_text *pattern, const struct kind *kind)
+static bool matches_some(const struct acl_text *pattern, struct hf_slice prefix, bool ignores_case)
 {
     for (uint32_t n = 1; n <= pattern->len && n <= PATTERN_HEAD_MAX; n++)
-        if ((n < pattern->len || pattern->ptr[n - 1] == '*') &&
-            hf_glob_match(hf_slice(pattern->ptr, n), hf_slice_str(kind->prefix), kind->ignores_case))
-            return (pattern->access & kind->access) == kind->access;
-    return false;
-}
-
-bool acl_matches_some(const struct acl_text *pattern, const char *prefix)
-{
-    const struct kind kind = {prefix, false, 0, {NULL}};
-
-    return matches_some(pattern, &kind);
-}
-
-static bool may_run_some(const struct acl_selector *s, const struct kind *kind)
-{
-    static const struct hf_args no_args;
-
-    for (const char *const *name = kind->commands; *name != NULL; name++) {
-        const struct hf_command *row = hf_command_find(hf_slice_str(*name));
-
-        if (row != NULL && row->subcommands == NULL && may_run(s, row, &no_args))
+        if (prefix.len == 0 || ((n < pattern->len || pattern->ptr[n - 1] == '*') &&
+                                hf_glob_match(hf_slice(pattern->ptr, n), prefix, ignores_case)))
             return true;
-        for (row = row != NULL ? row->subcommands : NULL; row != NULL && row->name != NULL; row++)
-            if (row->flags & (HF_CMD_READ | HF_CMD_WRITE) && may_run(s, row, &no_args))
-                return true;
-    }
     return false;
+}
+
+bool acl_matches_some(const struct acl_text *pattern, struct hf_slice prefix)
+{
+    return matches_some(pattern, prefix, false);
+}
+
+bool acl_matches_some_in_any_case(const struct acl_text *pattern, struct hf_slice prefix)
+{
+    return matches_some(pattern, prefix, true);
 }
 
 bool acl_may_write_some(const struct hf_acl_user *u, const struct hf_command *command, const char *prefix)
 {
     static const struct hf_args no_args;
-    const struct kind kind = {prefix, command->doc.group == HF_GROUP_SQL, HF_ACCESS_WRITE, {NULL}};
+    acl_test *test = command->doc.group == HF_GROUP_SQL ? acl_matches_some_in_any_case : acl_matches_some;
+    struct hf_slice name = hf_slice_str(prefix);
 
-    for (const struct acl_selector *s = u->selectors; s < u->selectors + u->n; s++) {
-        const struct acl_grant *keys = &s->grants[HF_RESOURCE_KEY];
-        bool has_some = keys->has_all;
-
-        for (uint32_t i = 0; i < keys->patterns.n && !has_some; i++)
-            has_some = matches_some(&keys->patterns.at[i], &kind);
-        if (has_some && may_run(s, command, &no_args))
+    for (const struct acl_selector *s = u->selectors; s < u->selectors + u->n; s++)
+        if (may_run(s, command, &no_args) &&
+            (strchr(prefix, ':') != NULL
+                 ? may_use_object(s, name, HF_ACCESS_WRITE, test)
+                 : may_use(s, (struct hf_resource){HF_RESOURCE_KEY, name}, HF_ACCESS_WRITE, test)))
             return true;
-    }
     return false;
-}
-
-static bool is_broad(const struct acl_text *pattern, const struct kind *kind)
-{
-    size_t len = strlen(kind->prefix);
-
-    if (pattern->len >= len && is_same(hf_slice(pattern->ptr, len), hf_slice_str(kind->prefix)))
-        return false;
-    return !equals(pattern, hf_slice_str("*")) && matches_some(pattern, kind);
-}
-
-const struct acl_text *acl_find_broad_pattern(const struct hf_acl_user *u, const char **prefix)
-{
-    for (const struct acl_selector *s = u->selectors; s < u->selectors + u->n; s++) {
-        const struct acl_list *patterns = &s->grants[HF_RESOURCE_KEY].patterns;
-
-        for (size_t k = 0; k < sizeof kinds / sizeof kinds[0]; k++) {
-            uint32_t i = 0;
-
-            while (i < patterns->n && !is_broad(&patterns->at[i], &kinds[k]))
-                i++;
-            *prefix = kinds[k].prefix;
-            if (i < patterns->n && may_run_some(s, &kinds[k]))
-                return &patterns->at[i];
-        }
-    }
-    return NULL;
 }
 
 /* ---- subscriptions ------------------------------------------------------------------------------- */
@@ -643,6 +620,14 @@ bool hf_acl_may_read(const struct hf_acl_user *u, struct hf_slice key)
 {
     for (uint32_t i = 0; i < u->n; i++)
         if (may_use_key(&u->selectors[i], key, false, HF_ACCESS_READ))
+            return true;
+    return false;
+}
+
+bool hf_acl_may_read_object(const struct hf_acl_user *u, struct hf_slice name)
+{
+    for (uint32_t i = 0; i < u->n; i++)
+        if (may_use_object(&u->selectors[i], name, HF_ACCESS_READ, matches))
             return true;
     return false;
 }

@@ -7,6 +7,8 @@
  *   rules.c     compiles rules into a set of commands
  *   describe.c  formats users as text
  *   check.c     permission checks
+ *   objects.c   which key patterns reach tables, topics and other objects
+ *   losses.c    the access that a user loses at HF_LEVEL_PREFIXES
  *   caller.c    those that depend on the state
  *   owner.c     the owners of leases and sessions
  *   file.c      ACL files
@@ -26,6 +28,7 @@ struct acl_text {
     uint32_t len;
     uint8_t access;      /* of a key pattern: enum hf_access */
     bool is_prefix;      /* literal bytes followed by a single '*' */
+    bool is_unconfined;  /* a key pattern below HF_LEVEL_PREFIXES, which treats objects as keys */
     uint16_t operations; /* of a Kafka ACL: ACL_BIT */
 };
 struct acl_list {
@@ -140,9 +143,6 @@ bool acl_suits_realm(const struct hf_command *command, const struct hf_args *arg
                      struct hf_acl_refusal *refusal);
 /* See hf_rights_may_write_some. */
 bool acl_may_write_some(const struct hf_acl_user *u, const struct hf_command *command, const char *prefix);
-/* Returns a key pattern, such as "t*", that grants access to some tables, topics or groups although it does not begin
- * with their prefix, and sets *prefix. Returns NULL if there is none. */
-const struct acl_text *acl_find_broad_pattern(const struct hf_acl_user *u, const char **prefix);
 
 static inline unsigned acl_access_of(const struct hf_command *command)
 {
@@ -151,14 +151,25 @@ static inline unsigned acl_access_of(const struct hf_command *command)
 /* Reports whether a selector allows both the command and the key. Sets *prefix_len as an hf_key_test does. */
 bool acl_reaches(const struct hf_acl_user *u, const struct hf_command *command, struct hf_slice key, unsigned access,
                  size_t *prefix_len);
+/* The same for any access to an object. */
+bool acl_reaches_object(const struct hf_acl_user *u, const struct hf_command *command, struct hf_slice name);
 /* Reports whether `owner` may put some keys on a lease, and `u` reaches none of them with the command. It compares the
  * patterns only up to their first special character, so it can return false although that is the case. */
 bool acl_are_separate(const struct hf_acl_user *owner, const struct hf_acl_user *u, const struct hf_command *command);
 
-/* Reports whether a pattern matches all texts that begin with the prefix; some of them. */
+typedef bool acl_test(const struct acl_text *pattern, struct hf_slice text);
+/* Report whether a pattern matches all texts that begin with the prefix; some of them; some if case is ignored. */
 bool acl_covers(const struct acl_text *pattern, struct hf_slice prefix);
-bool acl_matches_some(const struct acl_text *pattern, const char *prefix);
+bool acl_matches_some(const struct acl_text *pattern, struct hf_slice prefix);
+bool acl_matches_some_in_any_case(const struct acl_text *pattern, struct hf_slice prefix);
+bool acl_is_same(struct hf_slice a, struct hf_slice b); /* ignores case */
 bool acl_may_run_named(const struct acl_selector *s, const char *name);
+
+/* objects.c. Reports whether a key pattern reaches the object with this name, or the objects whose names begin with
+ * it, and passes the test. Every check of an object goes through this. */
+bool acl_test_object(const struct acl_text *pattern, struct hf_slice name, acl_test *test);
+/* Reports whether a key pattern spells out the prefix of named databases, as "{acme}:*" and "{*}:database" do. */
+bool acl_names_databases(const struct acl_text *pattern);
 
 /* kafka_rules.c. The second and third take only words for which the first is true. */
 bool acl_is_kafka_rule(struct hf_slice word);

@@ -151,10 +151,11 @@ static void add_patterns(struct grants *all, struct acl_selector *s, enum hf_acl
 
     for (uint32_t i = 0; i < patterns->n; i++) {
         struct acl_text *t = &patterns->at[i];
-        bool is_own = t->len > prefix.len && hf_has_prefix(acl_slice(t), prefix), is_wide = acl_covers(t, prefix);
+        bool is_own = t->len > prefix.len && hf_has_prefix(acl_slice(t), prefix);
+        bool is_wide = acl_test_object(t, prefix, acl_covers);
         struct grant g;
 
-        if (!is_own && !is_wide && !acl_matches_some(t, acl_resources[resource].prefix))
+        if (!is_own && !is_wide && !acl_test_object(t, prefix, acl_matches_some))
             continue;
         g = grant_of(s, resource, t->access);
         g.rule = t;

@@ -16,6 +16,12 @@ static bool visit_pattern(struct hf_slice pattern, struct hf_slice kind, hf_acl_
            cb(data, hf_slice(literal.ptr + kind.len, literal.len - kind.len), literal.len != pattern.len);
 }
 
+static bool accepts(const struct acl_text *pattern, struct hf_slice text)
+{
+    (void)pattern, (void)text;
+    return true;
+}
+
 bool hf_acl_reach(const struct hf_acl_user *u, const char *kind, hf_acl_reach_cb *cb, void *data)
 {
     for (const struct acl_selector *s = u->selectors; s < u->selectors + u->n; s++) {
@@ -24,7 +30,8 @@ bool hf_acl_reach(const struct hf_acl_user *u, const char *kind, hf_acl_reach_cb
         if (keys->has_all)
             return false;
         for (uint32_t i = 0; i < keys->patterns.n; i++)
-            if (!visit_pattern(acl_slice(&keys->patterns.at[i]), hf_slice_str(kind), cb, data))
+            if (acl_test_object(&keys->patterns.at[i], hf_slice_str(kind), accepts) &&
+                !visit_pattern(acl_slice(&keys->patterns.at[i]), hf_slice_str(kind), cb, data))
                 return false;
     }
     for (uint32_t i = 0; i < u->kafka_acls.n; i++) {

@@ -4,15 +4,11 @@
 #include "acl/rights_internal.h"
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/ops.h"
+#include "entry/entry.h"
 #include "store/users.h"
-
-#include <stdio.h>
-
-#define SHOWN_MAX 40u /* bytes of a name or a pattern in a warning */
 
 static const char default_name[] = "default";
 
@@ -43,23 +39,6 @@ static struct hf_rights_user *add(struct hf_rights *r, struct hf_slice name)
     return u;
 }
 
-/* The pattern may be older than tables and topics, so that an upgrade has extended the user's permissions. */
-static bool describe_broad_pattern(const struct hf_rights_user *u, char *out, size_t size)
-{
-    const char *prefix;
-    const struct acl_text *pattern = u->acl != NULL ? acl_find_broad_pattern(u->acl, &prefix) : NULL;
-
-    if (pattern == NULL)
-        return false;
-    snprintf(out, size, "the key pattern ~%.*s of user %.*s also matches %sNAME",
-             (int)(pattern->len < SHOWN_MAX ? pattern->len : SHOWN_MAX), (const char *)pattern->ptr,
-             (int)(u->name_len < SHOWN_MAX ? u->name_len : SHOWN_MAX), (const char *)u->name, prefix);
-    for (; *out != '\0'; out++)
-        if ((uint8_t)*out < ' ' || (uint8_t)*out > '~')
-            *out = '?';
-    return true;
-}
-
 /* The category @admin would not do, because +@read and +@write grant some of its commands. */
 static bool is_administrator(const struct hf_acl_user *acl)
 {
@@ -82,23 +61,6 @@ static bool precedes(const struct hf_rights_user *a, const struct hf_rights_user
     return hf_slice_cmp(hf_rights_name(a), hf_rights_name(b)) < 0;
 }
 
-static void update_broad_pattern(struct hf_rights_user *u)
-{
-    struct hf_rights *r = u->all;
-    char text[sizeof r->warning];
-
-    r->n_broad -= u->has_broad_pattern;
-    u->has_broad_pattern = describe_broad_pattern(u, text, sizeof text);
-    r->n_broad += u->has_broad_pattern;
-    if (!u->has_broad_pattern) {
-        r->first_broad = r->first_broad == u ? NULL : r->first_broad;
-        return;
-    }
-    HF_LOG_WARN("acl", "a key pattern also grants access to SQL tables or topics", "reason=\"%s\"", text);
-    if (r->n_broad == 1 || (r->first_broad != NULL && precedes(u, r->first_broad)))
-        r->first_broad = u;
-}
-
 /* Takes over `acl`. */
 static void give(struct hf_rights_user *u, struct hf_acl_user *acl, uint64_t era)
 {
@@ -110,7 +72,6 @@ static void give(struct hf_rights_user *u, struct hf_acl_user *acl, uint64_t era
     u->rates = acl != NULL ? hf_acl_user_rates(acl) : (struct hf_acl_rates){0};
     u->changed = era;
     acl_update_is_limited(u);
-    update_broad_pattern(u);
     acl_owners_add(u);
 }
 
@@ -139,6 +100,7 @@ struct hf_rights *hf_rights_open(void)
     struct hf_rights *r = hf_calloc(1, sizeof *r);
 
     r->era = 1;
+    r->level = HF_LEVEL_MAX;
     give(add(r, hf_slice_str(default_name)), hf_acl_user_default(), r->era);
     return r;
 }
@@ -177,6 +139,7 @@ static void define(struct hf_rights *r, struct hf_rights_user *u, struct hf_slic
         return;
     }
     acl = hf_acl_user_parse(text);
+    hf_acl_user_set_level(acl, r->level);
     acl->text_hash[0] = hash.low64;
     acl->text_hash[1] = hash.high64;
     tenant = hf_acl_user_tenant(acl);
@@ -192,6 +155,13 @@ static void define(struct hf_rights *r, struct hf_rights_user *u, struct hf_slic
         hf_list_append(&u->tenant->users, &u->in_tenant);
     }
     give(u, acl, r->era);
+}
+
+static void tell_listeners(const struct hf_rights *r)
+{
+    for (uint32_t i = 0; i < r->n_listeners; i++)
+        if (r->listeners[i].on_user != NULL)
+            r->listeners[i].on_user(r->listeners[i].data);
 }
 
 static void set_user(struct hf_rights *r, struct hf_slice name, struct hf_slice text, bool is_after_gap)
@@ -210,9 +180,8 @@ static void set_user(struct hf_rights *r, struct hf_slice name, struct hf_slice 
     else if (u)
         drop(r, u);
     r->n_told += (uint32_t)(text.len != 0) - (uint32_t)was_told;
-    for (uint32_t i = 0; i < r->n_listeners && existed; i++) /* nothing refers to a new user */
-        if (r->listeners[i].on_user != NULL)
-            r->listeners[i].on_user(r->listeners[i].data);
+    if (existed) /* nothing refers to a new user */
+        tell_listeners(r);
 }
 
 void hf_rights_set(struct hf_rights *r, struct hf_slice name, struct hf_slice text)
@@ -221,6 +190,41 @@ void hf_rights_set(struct hf_rights *r, struct hf_slice name, struct hf_slice te
         set_user(r, name, text, false);
     else if (hf_tenant_is_name(hf_slice(name.ptr + 1, name.len - 1)))
         acl_tenants_set(r, hf_slice(name.ptr + 1, name.len - 1), text);
+}
+
+static bool has_key_patterns(const struct hf_acl_user *acl)
+{
+    for (const struct acl_selector *s = acl->selectors; s < acl->selectors + acl->n; s++)
+        if (s->grants[HF_RESOURCE_KEY].patterns.n != 0)
+            return true;
+    return false;
+}
+
+/* The rules are parsed again, because SQL threads may be reading the present ones. */
+void hf_rights_set_level(struct hf_rights *r, uint32_t level)
+{
+    bool differs = (level < HF_LEVEL_PREFIXES) != (r->level < HF_LEVEL_PREFIXES);
+    uint64_t era = r->era + 1;
+    struct hf_buf text = {0};
+
+    r->level = level;
+    if (!differs)
+        return;
+    for (struct hf_rights_user *u = hf_table_first(&r->users); u; u = hf_table_next(&r->users, &u->link)) {
+        struct hf_acl_user *acl;
+
+        if (!has_key_patterns(u->acl))
+            continue;
+        text.len = 0;
+        hf_acl_user_describe(u->acl, &text);
+        acl = hf_acl_user_parse(hf_buf_slice(&text));
+        hf_acl_user_set_level(acl, level);
+        memcpy(acl->text_hash, u->acl->text_hash, sizeof acl->text_hash);
+        give(u, acl, ++r->era); /* an era of its own, since it identifies the user's permissions on tables */
+    }
+    hf_buf_free(&text);
+    if (r->era >= era)
+        tell_listeners(r);
 }
 
 static bool is_told(const struct hf_rights *r, const struct hf_rights_user *u)
@@ -284,32 +288,6 @@ uint64_t hf_rights_era(const struct hf_rights *r)
 bool hf_rights_has_users(const struct hf_rights *r)
 {
     return r->n_told != 0;
-}
-
-static const struct hf_rights_user *find_first_broad(const struct hf_rights *r)
-{
-    const struct hf_rights_user *first = NULL;
-
-    for (const struct hf_rights_user *u = hf_table_first(&r->users); u; u = hf_table_next(&r->users, &u->link))
-        if (u->has_broad_pattern && (first == NULL || precedes(u, first)))
-            first = u;
-    return first;
-}
-
-const char *hf_rights_warning(struct hf_rights *r)
-{
-    uint32_t n = r->n_broad;
-    size_t len;
-
-    if (n != 0 && r->first_broad == NULL)
-        r->first_broad = find_first_broad(r);
-    if (r->first_broad == NULL || !describe_broad_pattern(r->first_broad, r->warning, sizeof r->warning))
-        return "";
-    len = strlen(r->warning);
-    if (n > 1)
-        len += (size_t)snprintf(r->warning + len, sizeof r->warning - len, " (the log lists %u such users)", n);
-    snprintf(r->warning + len, sizeof r->warning - len, "; narrow the pattern, or deny the commands of SQL and topics");
-    return r->warning;
 }
 
 struct hf_slice hf_rights_find_passwordless(const struct hf_rights *r)

@@ -24,8 +24,7 @@ struct hf_rights_user {
     uint32_t n_connections; /* counted by the fronts (client/admission.c) */
     bool may_all;           /* within its realm */
     bool is_limited;        /* it or its tenant has a rate limit */
-    bool has_broad_pattern;
-    bool is_administrator; /* may use the connections beyond maxclients */
+    bool is_administrator;  /* may use the connections beyond maxclients */
     uint32_t name_len;
     uint8_t name[];
 };
@@ -34,6 +33,8 @@ struct hf_rights *hf_rights_open(void);
 void hf_rights_close(struct hf_rights *r); /* all users must have been released */
 /* Sets the text of a user. An empty text deletes the user, or resets `default` to its initial state. */
 void hf_rights_set(struct hf_rights *r, struct hf_slice name, struct hf_slice text);
+/* Sets the feature level, which decides what key patterns reach. It counts as a change of the users that it affects. */
+void hf_rights_set_level(struct hf_rights *r, uint32_t level);
 /* Appends the name and text of each user that was set, encoded by hf_buf_put_slice. */
 void hf_rights_list(const struct hf_rights *r, struct hf_buf *out);
 /* Sets the users in such a list and deletes all others. A user that seems recreated (acl.h) is deleted first. */
@@ -46,9 +47,6 @@ void hf_rights_set_supplier(struct hf_rights *r, bool (*are_outdated)(void *data
 uint64_t hf_rights_era(const struct hf_rights *r);
 /* Reports whether any user has been created or changed. */
 bool hf_rights_has_users(const struct hf_rights *r);
-/* Returns "", or a warning about the users whose key patterns also match tables or topics without naming them. It is
- * valid until the next change. */
-const char *hf_rights_warning(struct hf_rights *r);
 /* Returns the first name of an enabled user other than `default` that needs no password; empty if there is none. */
 struct hf_slice hf_rights_find_passwordless(const struct hf_rights *r);
 /* Adds a callback that runs after each change. */
@@ -94,8 +92,8 @@ bool hf_rights_needs_level(const struct hf_rights *r, const struct hf_command *c
 bool hf_rights_allow(const struct hf_rights_user *u, const struct hf_command *command, const struct hf_args *args,
                      struct hf_acl_refusal *refusal);
 
-/* Reports whether the user may run the command, and may write to some key with this prefix, such as "topic:". A NULL
- * user may do everything. */
+/* Reports whether the user may run the command, and may write to some object with this prefix, such as "topic:". For
+ * a part of a prefix, such as "{", the result can be a false positive. A NULL user may do everything. */
 bool hf_rights_may_write_some(const struct hf_rights_user *u, const struct hf_command *command, const char *prefix);
 
 /* Returns the user's current permissions on the tables of a database, which later changes of the user do not affect. A

@@ -19,6 +19,7 @@ struct hf_rights {
     struct hf_table staged;         /* sender.c */
     uint32_t n_told;                /* users that the state has reported */
     uint32_t n_tenants;             /* that exist */
+    uint32_t level;                 /* see hf_rights_set_level */
     uint64_t era;
     struct acl_listener listeners[ACL_LISTENERS_MAX];
     uint32_t n_listeners;
@@ -26,10 +27,7 @@ struct hf_rights {
     void *supplier;
     bool is_default_told;
     struct hf_rights_passwords passwords;
-    struct acl_owners *owners;                /* among the users of the root; NULL = not collected */
-    uint32_t n_broad;                         /* users with has_broad_pattern */
-    const struct hf_rights_user *first_broad; /* by name; NULL = unknown */
-    char warning[256];
+    struct acl_owners *owners; /* among the users of the root; NULL = not collected */
     uint8_t sender[UINT8_MAX];
 };
 

@@ -171,6 +171,7 @@ static void delete_of_user(struct hf_apply_ctx *cx, struct deletion *d)
     if (n == 0)
         return;
     u = find_user(cx->store, d->user);
+    hf_acl_user_set_level(u, hf_store_level(cx->store));
     if (d->n_matches >= HF_EDIT_MATCHES_MAX)
         (void)refuse(&error, HF_EDIT_REFUSED, "The filters match too many ACLs, and only some were deleted.");
     else if (hf_acl_entries_delete(u, d->chosen, n, on_match, d))

@@ -26,6 +26,7 @@
 #include "command/carrier.h"
 #include "command/nest.h"
 #include "command/ops.h"
+#include "command/resource.h"
 #include "command/rows.h"
 #include "command/shortage.h"
 #include "command/stored_map.h"
@@ -393,7 +394,8 @@ static void visit_exec(const struct hf_args *args, const struct hf_inside *insid
     if (!take_number(&c, 0, HF_TXN_COMPARES_MAX, &n))
         return;
     for (; n > 0; n--) {
-        if (words_left(&c) < 2 || (inside->on_key && !inside->on_key(inside->data, args->at[c.at], false, 0)))
+        if (words_left(&c) < 2 ||
+            (inside->on_key && !inside->on_key(inside->data, args->at[c.at], false, HF_ACCESS_KEYSPACE)))
             return;
         c.at += 2;
     }
@@ -435,7 +437,7 @@ static void apply_exec(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
 static void visit_versions(const struct hf_args *args, const struct hf_inside *inside)
 {
     for (uint32_t i = 1; i < args->n; i++)
-        if (!inside->on_key || !inside->on_key(inside->data, args->at[i], false, 0))
+        if (!inside->on_key || !inside->on_key(inside->data, args->at[i], false, HF_ACCESS_KEYSPACE))
             return;
 }
 
@@ -631,7 +633,7 @@ static void visit_txn(const struct hf_args *args, const struct hf_inside *inside
         return;
     for (; n > 0; n--) {
         if (take_compare(&c, &compare) != NULL ||
-            (inside->on_key && !inside->on_key(inside->data, compare.key, false, HF_ACCESS_READ)))
+            (inside->on_key && !inside->on_key(inside->data, compare.key, false, HF_ACCESS_KEYSPACE | HF_ACCESS_READ)))
             return;
     }
     while (take_word(&c, "THEN") || take_word(&c, "ELSE"))

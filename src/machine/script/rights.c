@@ -8,7 +8,7 @@
 struct script_user {
     struct hf_buf text; /* as in the state */
     struct hf_acl_user *rights;
-    uint32_t n_holders;
+    uint32_t level, n_holders;
 };
 
 /* The last one: the same one comes again and again. A script that reads may pause in its midst while another one runs,
@@ -35,10 +35,12 @@ struct script_user *script_hold_user(struct hf_store *store, struct hf_slice nam
             return NULL;
         text = hf_slice_str("off"); /* it was deleted in the meantime */
     }
-    if (!known || !hf_slice_eq(text, hf_buf_slice(&known->text))) {
+    if (!known || known->level != hf_store_level(store) || !hf_slice_eq(text, hf_buf_slice(&known->text))) {
         script_drop_user(known);
         known = hf_calloc(1, sizeof *known);
         known->rights = hf_acl_user_parse(text);
+        known->level = hf_store_level(store);
+        hf_acl_user_set_level(known->rights, known->level);
         known->n_holders = 1;
         hf_buf_put(&known->text, text.ptr, text.len);
     }

@@ -171,6 +171,8 @@ static void begin_batch(struct batch *b, struct hf_slice user, struct hf_slice d
         b->user = hf_acl_user_parse(text);
     else if (!hf_slice_eq(b->user_name, initial))
         b->user = hf_acl_user_new(); /* it was deleted in the meantime */
+    if (b->user != NULL)
+        hf_acl_user_set_level(b->user, hf_store_level(b->store));
 }
 
 static void end_batch(struct batch *b)

@@ -9,6 +9,7 @@
 
 #include "command/args.h"
 #include "command/ops.h"
+#include "command/resource.h"
 #include "command/rows.h"
 #include "store/long.h"
 #include "store/meter.h"
@@ -409,7 +410,7 @@ static void visit_sort(const struct hf_args *args, const struct hf_inside *insid
         else if (hf_arg_is(args, i, "STORE"))
             i++;
         if ((p.kind == PATTERN_KEY || p.kind == PATTERN_FIELD) &&
-            (!inside->on_key || !inside->on_key(inside->data, p.before, true, HF_ACCESS_READ)))
+            (!inside->on_key || !inside->on_key(inside->data, p.before, true, HF_ACCESS_KEYSPACE | HF_ACCESS_READ)))
             return;
     }
 }

@@ -1,6 +1,7 @@
 /* watch.c: the part of HF.WATCH that reads the state: the index after which the client receives every change, and the
  * keys that exist at that index. The client's node does the rest, using its backlog of changes (notify/watch.c). */
 #include "command/args.h"
+#include "command/resource.h"
 #include "command/rows.h"
 #include "command/slot.h"
 #include "command/stored_map.h"
@@ -82,7 +83,7 @@ static void read_watch(struct hf_read_ctx *cx, const struct hf_args *args, struc
 static void visit_watch(const struct hf_args *args, const struct hf_inside *inside)
 {
     if (hf_arg_is(args, 2, "PREFIX") && inside->on_key)
-        (void)inside->on_key(inside->data, args->at[1], true, HF_ACCESS_READ);
+        (void)inside->on_key(inside->data, args->at[1], true, HF_ACCESS_KEYSPACE | HF_ACCESS_READ);
 }
 
 /* A prefix without a hash tag covers the node's shard. */

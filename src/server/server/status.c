@@ -104,8 +104,6 @@ struct hf_node_status *hf_server_status(void *data)
         st->warning = hf_peer_port_warning(&s->config);
     if (!*st->warning)
         st->warning = min_replicas;
-    if (!*st->warning && s->node != NULL)
-        st->warning = hf_rights_warning(hf_replica_rights(s->node));
     return st;
 }
 

@@ -15,7 +15,7 @@
 static bool may_read(const struct hf_rights_user *user, const char *before, struct hf_slice name, const char *after)
 {
     char *key = hf_asprintf("%s%.*s%s", before, (int)name.len, (const char *)name.ptr, after);
-    bool may = hf_acl_may_read(user->acl, hf_slice_str(key));
+    bool may = hf_acl_may_read_object(user->acl, hf_slice_str(key));
 
     hf_free(key);
     return may;

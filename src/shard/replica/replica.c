@@ -325,6 +325,7 @@ static void on_setting(void *data, struct hf_slice name, struct hf_slice value)
     if (node->is_closing)
         return;
     hf_members_set_level(node->consensus, hf_state_level(node->state));
+    hf_rights_set_level(node->rights, hf_state_level(node->state));
     if (node->dispatcher)
         hf_dispatcher_on_setting(node->dispatcher, name, value);
     for (uint32_t i = 0; i < node->n_listeners; i++)

@@ -1,9 +1,11 @@
 /* upgrade.c: `holdfast upgrade finalize`, which ends the hold of an upgrade in all shards. It keeps no record: each
  * step follows from a new listing, so a repeated command continues where an interrupted one has ended. */
+#include "acl/losses.h"
 #include "base/crashpoint.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "entry/entry.h"
+#include "local/local.h"
 #include "tool/client.h"
 #include "tool/options.h"
 #include "tool/shards.h"
@@ -31,6 +33,7 @@ static void print_help(void)
            "Every member of every shard must be running the new release. If there is an archive, the command first\n"
            "completes it, and prints the last moment that the previous release can restore. After a failure or an\n"
            "interruption, run it again. A new cluster does not need it.\n\n"
+           "Before it asks for confirmation, it lists the users that will lose access to tables or topics.\n\n"
            "      --yes                   do not ask for confirmation\n\n"
            "%s",
            hf_tool_options_help);
@@ -98,6 +101,64 @@ static bool are_all_upgraded(const struct upgrade *u)
             is_ok = hf_tool_fail(false, "node %s runs an earlier release: upgrade it", n->name);
     }
     return is_ok;
+}
+
+struct losses {
+    struct hf_slice user;
+    bool has_any;
+};
+
+static void print_loss(void *data, struct hf_slice pattern, struct hf_slice prefixes)
+{
+    struct losses *l = data;
+    char *text = hf_asprintf("the key pattern ~%.*s of user %.*s will no longer reach %.*s", (int)pattern.len,
+                             (const char *)pattern.ptr, (int)l->user.len, (const char *)l->user.ptr, (int)prefixes.len,
+                             (const char *)prefixes.ptr);
+
+    for (char *c = text; *c != '\0'; c++)
+        if ((uint8_t)*c < ' ' || (uint8_t)*c > '~')
+            *c = '?';
+    hf_tool_error("warning: %s", text);
+    hf_free(text);
+    l->has_any = true;
+}
+
+/* A line of ACL LIST is "user NAME RULES". */
+static void print_losses_of(struct losses *l, const redisReply *line)
+{
+    const size_t skipped = sizeof "user " - 1;
+    const char *rules = line->len > skipped ? memchr(line->str + skipped, ' ', line->len - skipped) : NULL;
+    struct hf_acl_user *user;
+
+    if (rules == NULL)
+        return;
+    l->user = hf_slice(line->str + skipped, (size_t)(rules - line->str) - skipped);
+    user = hf_acl_user_parse(hf_slice(rules + 1, line->len - skipped - l->user.len - 1));
+    hf_acl_visit_losses(user, print_loss, l);
+    hf_acl_user_free(user);
+}
+
+static void warn_of_losses(struct upgrade *u)
+{
+    struct hf_tool_request r = {0};
+    struct losses l = {0};
+    const redisReply *users;
+
+    if (u->listing->shards[0].level >= HF_LEVEL_PREFIXES)
+        return;
+    hf_commands_init();
+    hf_tool_add(&r, WORDS(W("ACL"), W("LIST")));
+    (void)hf_tool_send(u->tool, &r, HF_TOOL_ALWAYS);
+    users = r.replies[0];
+    if (!users || users->type != REDIS_REPLY_ARRAY)
+        hf_tool_error("warning: cannot check which users will lose access to tables or topics: ACL LIST failed: %s",
+                      users && users->str ? users->str : u->tool->client.why);
+    for (size_t i = 0; users && i < users->elements; i++)
+        print_losses_of(&l, users->element[i]);
+    if (l.has_any)
+        hf_tool_error("to keep such an access, first add a pattern that begins with its prefix, as in: "
+                      "holdfast cli ACL SETUSER NAME '~table:*'");
+    hf_tool_request_free(&r);
 }
 
 /* Returns the reply, or NULL. Either way, tool->client.why describes a failure. */
@@ -240,8 +301,10 @@ static int finalize(struct upgrade *u, bool is_sure)
     if (code != HF_TOOL_OK)
         return code;
     if (is_held) {
-        if (!are_all_upgraded(u) ||
-            (!is_sure &&
+        if (!are_all_upgraded(u))
+            return fail(u, HF_TOOL_FAILED);
+        warn_of_losses(u);
+        if ((!is_sure &&
              !hf_tool_confirm("Afterwards, no node can return to the previous release. Type yes:", "yes")) ||
             (!u->has_begun && !complete_archive(u)))
             return fail(u, HF_TOOL_FAILED);
