@@ -516,6 +516,7 @@ static void read_dryrun(struct hf_read_ctx *cx, const struct hf_args *args, stru
         hf_reply_errorf(out, "ERR User '%.*s' not found", (int)args->at[2].len, (const char *)args->at[2].ptr);
         return;
     }
+    hf_acl_user_set_level(u, hf_store_level(cx->store));
     row = hf_command_resolve(&words, &error);
     if (row == NULL && hf_command_find(words.at[0]) == NULL)
         hf_reply_errorf(out, "ERR Command '%.*s' not found", (int)words.at[0].len, (const char *)words.at[0].ptr);
