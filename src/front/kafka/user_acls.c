@@ -1,7 +1,6 @@
 /* user_acls.c: DescribeAcls, CreateAcls and DeleteAcls. acl/kafka.h relates them to the rules of users. */
 #include "kafka/users.h"
 
-#include "apply/apply.h"
 #include "base/mem.h"
 #include "broker/broker.h"
 
