@@ -774,12 +774,17 @@ def test_a_full_disk_does_not_prevent_an_export():
         cleanup.callback(shutil.rmtree, c.dir, ignore_errors=True)
         cleanup.callback(subprocess.run, ["umount", "-l", c.nodes[0].dir], check=False)
         node, export = c.leader(), ("export", "acme", "--out", f"{c.dir}/export", "--force")
-        shop(node, "acme").call("SET", "large", os.urandom(8000000))
+        conn = shop(node, "acme")
+        conn.call("SET", "large", os.urandom(8000000))
+        for _ in range(2):
+            conn.call("HF.PRODUCE", "orders", "VALUE", os.urandom(300000))
+        conn.call("HF.TOPIC", "TRIM", "orders", 0, 2)
         run(node, *export)
         wait_for("the copy to be deleted", lambda: not glob.glob(f"{node.dir}/copy-*"))
         filler = small_disks.fill(node.dir, leave=6000000)
         assert error_of(node, "HF.BACKUP", "START", "TENANT", "acme").startswith("NOSPACE")
         run(node, *export)
+        assert 300000 < json.loads(succeed("backup", "verify", f"{c.dir}/export", "--json"))["record_bytes"] < 301000
         wait_for("the copy to be deleted", lambda: not glob.glob(f"{node.dir}/copy-*"))
         os.unlink(filler)
         run(node, *export)

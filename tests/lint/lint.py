@@ -74,7 +74,7 @@ LAYERS = {
         "sql": "acl types command coord pipeline store",
         "placement": "acl command common coord group sql store topic transaction entry",
         "tenant": "acl command common coord sql store topic",
-        "export": "acl command dump inspect rdb records script store stream topic",
+        "export": "acl command dump engine inspect rdb records script store stream topic",
         "apply": "command common placement records sql store topic entry trace",
     },
     "shard": {
@@ -131,10 +131,10 @@ LAYERS = {
                   "records acl coord pipeline placement script sql store tenant topic transaction types uv",
         "shell": "tool inspect pipeline",
         "data": "tool archive cipher command config datadir entry export local rdb replay resp inspect object records "
-                "common dialect placement script store topic transaction shell uv",
+                "common dialect engine placement script store topic transaction shell uv",
         "follow": "tool command local rdb resp tls uv",
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
-                  "acl defaults dialect entry export group pipeline shell sql store topic uv",
+                  "acl defaults dialect engine entry export group pipeline shell sql store topic uv",
         "tenants": "tool data import acl command store",
         "database": "extension tool data import shell pipeline store",
         "rebalance": "tool config entry command local pipeline",
@@ -169,7 +169,7 @@ PUBLIC = {
              "realms redo rewrite runs sample scatter settings size subscribers usage users verify watch realm_changes",
     "records": "owner remote tiered",
     "dialect": "complaints computed dialect missing",
-    "engine": "btree patch schema",
+    "engine": "btree erasure patch schema",
     "inspect": "blocks dump_db extract pages_db scrub sqlite_file show",
 
     "command": "args budget carrier client common_head doc events feed follow hidden limit local_ops metrics monitor "
@@ -177,15 +177,15 @@ PUBLIC = {
                "realm realm_limit stored_map tenant_events tenant_ops subscription usage variable",
     "archive": "point",
     "rdb": "file_write",
-    "acl": "binding caller kafka passwords reach rights sender tenant_record tenants",
+    "acl": "binding caller kafka losses passwords reach rights sender tenant_record tenants",
     "coord": "edit once users",
     "script": "cache",
     "export": "tenant",
     "tenant": "census",
     "types": "collection geohash trig",
     "stream": "rows",
-    "topic": "compact definition errors events fence foreign lookup lost ops place realm retag slots tier tier_ops "
-             "visit",
+    "topic": "compact definition errors events fence foreign lookup lost ops place realm remains retag slots tier "
+             "tier_ops visit",
     "group": "beat ops visit",
     "transaction": "ops shards",
     "sql": "once ops pages realm triggers",

@@ -1,9 +1,11 @@
-/* tenant.c: see tenant.h. Rows are copied item by item, with their versions. */
+/* tenant.c: see tenant.h. Rows are copied item by item, with their versions. The file may be given to someone else, so
+ * deleted rows of tables and trimmed records in tails are left out. */
 #include "export/tenant.h"
 
 #include "acl/caller.h"
 #include "acl/tenant_record.h"
 #include "command/realm.h"
+#include "engine/erasure.h"
 #include "records/records.h"
 #include "script/script.h"
 #include "store/items.h"
@@ -11,6 +13,7 @@
 #include "store/realm_pages.h"
 #include "topic/place.h"
 #include "topic/realm.h"
+#include "topic/remains.h"
 
 #include <stdio.h>
 
@@ -26,6 +29,7 @@ struct key {
     struct hf_slice name;
     struct hf_row row;
     uint64_t n_items;
+    uint64_t n_omitted; /* at the start of a stream */
 };
 
 static bool copy_item(void *data, const struct hf_item *item)
@@ -52,7 +56,7 @@ static void copy_collection(struct key *k)
     if (k->row.type == HF_TYPE_HASH || k->row.type == HF_TYPE_SET)
         (void)hf_store_items_visit(x->from, k->name, 0, UINT64_MAX, copy_item, k);
     else
-        hf_store_items_walk(x->from, k->name, 0, UINT64_MAX, false, copy_item, k);
+        hf_store_items_walk(x->from, k->name, k->n_omitted, UINT64_MAX, false, copy_item, k);
     if (k->n_items != 0 && k->row.expires_at_ms != 0)
         hf_store_touch(x->to, k->name, k->row.version, k->row.expires_at_ms);
 }
@@ -68,7 +72,8 @@ static void copy_string(struct key *k, const struct hf_string *string)
                               hf_store_read_string(x->from, string, at, hf_min_u64(string->len - at, PIECE_BYTES)));
 }
 
-static void copy_key(struct hf_extraction *x, struct hf_slice name)
+/* Adds a tail whose first batch is omitted to `tails`. */
+static void copy_key(struct hf_extraction *x, struct hf_slice name, struct hf_buf *tails)
 {
     struct key k = {.x = x, .name = name};
     struct hf_string string;
@@ -76,6 +81,9 @@ static void copy_key(struct hf_extraction *x, struct hf_slice name)
     if (hf_store_selected(x->from) == HF_DATABASE_BROKER &&
         (hf_slice_eq(name, HF_OWNERS_KEY) || hf_slice_eq(name, HF_REALM_MIGRATIONS_KEY))) /* they name users */
         return;
+    k.n_omitted = hf_store_selected(x->from) == HF_DATABASE_BROKER && hf_remains_are_in_tail(x->from, name);
+    if (k.n_omitted != 0)
+        hf_buf_put_slice(tails, name);
     if (!hf_store_find_string(x->from, name, &k.row, &string) || k.row.type == HF_TYPE_LOCK || k.row.lease != 0)
         return;
     if (k.row.type == HF_TYPE_STRING)
@@ -93,9 +101,18 @@ static bool collect_name(void *data, struct hf_slice name, const struct hf_row *
     return names->len < SCAN_BYTES;
 }
 
+static void complete_tails(struct hf_extraction *x, struct hf_slice tails)
+{
+    struct hf_apply_ctx cx = {.store = x->to, .revision = hf_store_meta(x->from)->applied_index << 16};
+
+    for (struct hf_reader in = hf_reader(tails); hf_reader_left(&in) != 0 && hf_extraction_step(x);)
+        if (hf_remains_copy_first_batch(x->from, &cx, hf_read_slice(&in)) != 0)
+            hf_store_fail(x->to, HF_E_CORRUPT, "a batch of a topic is malformed");
+}
+
 static void copy_database(struct hf_extraction *x, unsigned database)
 {
-    struct hf_buf names = {0};
+    struct hf_buf names = {0}, tails = {0};
     uint64_t cursor = 0;
 
     hf_store_select(x->from, database);
@@ -104,10 +121,12 @@ static void copy_database(struct hf_extraction *x, unsigned database)
         names.len = 0;
         cursor = hf_store_scan(x->from, cursor, SCAN_KEYS, collect_name, &names);
         for (struct hf_reader in = hf_reader(hf_buf_slice(&names)); hf_reader_left(&in) != 0 && hf_extraction_step(x);)
-            copy_key(x, hf_read_slice(&in));
+            copy_key(x, hf_read_slice(&in), &tails);
         hf_store_rest(x->from);
     } while (cursor != 0 && hf_extraction_step(x));
+    complete_tails(x, hf_buf_slice(&tails));
     hf_buf_free(&names);
+    hf_buf_free(&tails);
 }
 
 static bool copy_script(void *data, struct hf_slice name, struct hf_slice text)
@@ -148,21 +167,51 @@ static void copy_segments(struct hf_extraction *x, uint64_t realm)
     hf_buf_free(&ids);
 }
 
-static int copy_snapshot(struct hf_extraction *x, struct hf_pages_snapshot *snapshot)
+struct source {
+    struct hf_extraction *x;
+    struct hf_pages_snapshot *snapshot;
+};
+
+static int read_page(void *data, uint32_t number, uint8_t *out)
+{
+    const struct source *s = data;
+
+    return hf_extraction_step(s->x) ? hf_pages_read(s->snapshot, number, out) : HF_E_CANCELED;
+}
+
+/* Sets *copied to the state of the copy. */
+static int put_pages(struct source *s, struct hf_pages_state *copied)
 {
     uint8_t page[HF_PAGE_BYTES];
     struct hf_pages_ahead part = {.id = PAGES_SERIES, .is_new_file = true, .pages = hf_slice(page, sizeof page)};
+    struct hf_pages_sum sum = {0};
+    struct hf_erasure erasure;
+    int err = hf_erasure_plan(&(struct hf_btree_source){read_page, s, s->snapshot->state.n_pages}, &erasure);
 
-    for (part.first = 1; part.first <= snapshot->state.n_pages && hf_extraction_step(x); part.first++) {
-        int err = hf_pages_read(snapshot, part.first, page);
-
+    while (err == 0 && copied->n_pages < s->snapshot->state.n_pages) {
+        part.first = ++copied->n_pages;
+        err = read_page(s, part.first, page);
         if (err != 0)
-            return err;
-        (void)hf_store_pages_put_ahead(x->to, &part); /* the switch fails without it */
+            break;
+        hf_pages_sum_change(&sum, part.first, NULL, page);
+        (void)hf_erasure_apply(&erasure, part.first, page);
+        hf_pages_sum_change(&copied->sum, part.first, NULL, page);
+        (void)hf_store_pages_put_ahead(s->x->to, &part); /* the switch fails without it */
     }
+    hf_erasure_free(&erasure);
+    return err == 0 && !hf_pages_sum_eq(sum, s->snapshot->state.sum) ? HF_E_CORRUPT : err;
+}
+
+static int copy_snapshot(struct hf_extraction *x, struct hf_pages_snapshot *snapshot)
+{
+    struct hf_pages_state copied = {0};
+    int err = put_pages(&(struct source){x, snapshot}, &copied);
+
     if (!hf_extraction_step(x))
         return 0;
-    if (snapshot->state.n_pages != 0 && !hf_store_pages_switch(x->to, PAGES_SERIES, snapshot->state))
+    if (err != 0)
+        return err;
+    if (copied.n_pages != 0 && !hf_store_pages_switch(x->to, PAGES_SERIES, copied))
         return HF_E_CORRUPT;
     (void)hf_store_pages_set_options(x->to, hf_slice_str(HF_PAGES_DEFAULT),
                                      (struct hf_pages_switches){.on = (uint8_t)snapshot->options});

@@ -19,6 +19,7 @@ topic_files = files(
   'place.c',
   'producer.c',
   'realm.c',
+  'remains.c',
   'restore.c',
   'retention.c',
   'rows.c',

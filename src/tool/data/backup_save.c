@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -23,6 +24,7 @@ struct saving {
     FILE *raw;
     char *raw_path, *clean_path;
     struct hf_buf ranges; /* of struct hf_backup_range: the blocks of an extracted tenant */
+    FILE *blocks;         /* its further ones; NULL = its segments stay as they are */
     bool has_write_failed;
     struct hf_tool_progress progress; /* of the rewrite */
     char *why;
@@ -90,7 +92,7 @@ static enum hf_backup_outcome fetch_raw(struct saving *s)
         snprintf(s->why, s->why_size,
                  "%s cannot remove deleted data from its copy, and removing it here needs %s of free disk space: "
                  "choose another directory with --tmp%s",
-                 s->source->node, needed, s->source->is_whole ? "" : ", or keep the deleted data with --raw");
+                 s->source->node, needed, s->source->tenant ? "" : ", or keep the deleted data with --raw");
         close(fd);
         return HF_BACKUP_SOURCE_FAILED;
     }
@@ -143,12 +145,20 @@ static enum hf_backup_outcome rewrite(struct saving *s)
 
 static enum hf_backup_outcome extract(struct saving *s)
 {
-    int rc = hf_backup_extract(s->source, s->raw_path, s->clean_path, s->info, &s->ranges, s->why, s->why_size);
+    struct hf_backup_extraction x = {.source = s->source,
+                                     .fetched = s->raw_path,
+                                     .path = s->clean_path,
+                                     .blocks = s->blocks,
+                                     .info = s->info,
+                                     .ranges = &s->ranges,
+                                     .why = s->why,
+                                     .why_size = s->why_size};
+    int rc = hf_backup_extract(&x);
 
     hf_tool_remove_database(s->raw_path);
-    return rc == 0                                  ? HF_BACKUP_SAVED
-           : rc == HF_E_CORRUPT || rc == HF_E_AGAIN ? HF_BACKUP_SOURCE_FAILED
-                                                    : HF_BACKUP_FAILED;
+    if (rc == 0)
+        return HF_BACKUP_SAVED;
+    return x.has_source_failed || rc == HF_E_CORRUPT || rc == HF_E_AGAIN ? HF_BACKUP_SOURCE_FAILED : HF_BACKUP_FAILED;
 }
 
 static enum hf_backup_outcome fetch_ranges(struct saving *s)
@@ -157,7 +167,7 @@ static enum hf_backup_outcome fetch_ranges(struct saving *s)
     struct hf_tool_progress progress;
     bool is_read = true;
 
-    hf_tool_progress_begin(&progress, "fetching", 0, true, true);
+    hf_tool_progress_begin(&progress, "fetching", s->source->bytes, true, s->target->is_quiet || s->source->is_whole);
     for (size_t i = 0; is_read && i < s->ranges.len / sizeof *ranges; i++) {
         hf_backup_seek(s->source, ranges[i].offset);
         is_read = hf_backup_fetch(s->source, ranges[i].bytes, &(struct hf_backup_sink){s, write_chunk}, &progress,
@@ -167,32 +177,40 @@ static enum hf_backup_outcome fetch_ranges(struct saving *s)
     return is_read ? HF_BACKUP_SAVED : s->has_write_failed ? HF_BACKUP_FAILED : HF_BACKUP_SOURCE_FAILED;
 }
 
-static enum hf_backup_outcome compress_clean(struct saving *s)
+static enum hf_backup_outcome compress(struct saving *s, int fd, const char *name)
 {
-    int fd = open(s->clean_path, O_RDONLY | O_CLOEXEC);
     enum hf_backup_outcome outcome = HF_BACKUP_SAVED;
-    uint8_t *piece;
+    uint8_t *piece = hf_malloc(PIECE_BYTES);
     ssize_t n;
 
-    if (fd < 0)
-        return fail_errno(s, "cannot read", s->clean_path);
-    piece = hf_malloc(PIECE_BYTES);
-    while (outcome == HF_BACKUP_SAVED && (n = read(fd, piece, PIECE_BYTES)) != 0) {
+    for (off_t at = 0; outcome == HF_BACKUP_SAVED && (n = pread(fd, piece, PIECE_BYTES, at)) != 0; at += n) {
         hf_backup_keep_open(s->source);
         if (hf_tool_is_stopped()) {
             snprintf(s->why, s->why_size, "stopped; nothing was written");
             outcome = HF_BACKUP_FAILED;
         } else if (n < 0) {
-            outcome = fail_errno(s, "cannot read", s->clean_path);
+            outcome = fail_errno(s, "cannot read", name);
         } else if (hf_backup_write(s->writer, piece, (size_t)n, s->why, s->why_size) != 0) {
             outcome = HF_BACKUP_FAILED;
         }
     }
     hf_free(piece);
+    return outcome;
+}
+
+static enum hf_backup_outcome compress_clean(struct saving *s)
+{
+    int fd = open(s->clean_path, O_RDONLY | O_CLOEXEC);
+    enum hf_backup_outcome outcome;
+
+    if (fd < 0)
+        return fail_errno(s, "cannot read", s->clean_path);
+    outcome = compress(s, fd, s->clean_path);
     close(fd);
     if (outcome != HF_BACKUP_SAVED || s->info->record_bytes == 0)
         return outcome;
-    return s->source->is_whole ? fetch_ranges(s) : fetch(s, 0, s->info->record_bytes);
+    outcome = s->source->tenant ? fetch_ranges(s) : fetch(s, 0, s->info->record_bytes);
+    return outcome == HF_BACKUP_SAVED && s->blocks ? compress(s, fileno(s->blocks), "a temporary file") : outcome;
 }
 
 static char *temporary_path(const struct hf_backup_target *target, const char *suffix)
@@ -202,6 +220,21 @@ static char *temporary_path(const struct hf_backup_target *target, const char *s
     if (target->tmp)
         return hf_asprintf("%s/%s.%ld.%s", target->tmp, slash ? slash + 1 : target->path, (long)getpid(), suffix);
     return hf_asprintf("%s.%ld.%s", target->path, (long)getpid(), suffix);
+}
+
+/* The file has no name. */
+static enum hf_backup_outcome create_blocks(struct saving *s)
+{
+    char *path = temporary_path(s->target, "XXXXXX");
+    int fd = mkostemp(path, O_CLOEXEC);
+    enum hf_backup_outcome outcome = HF_BACKUP_SAVED;
+
+    if (fd < 0 || unlink(path) != 0 || (s->blocks = fdopen(fd, "w")) == NULL)
+        outcome = fail_errno(s, "cannot create", path);
+    if (fd >= 0 && s->blocks == NULL)
+        close(fd);
+    hf_free(path);
+    return outcome;
 }
 
 /* ---- into the file ---------------------------------------------------------------------------------------- */
@@ -225,6 +258,8 @@ enum hf_backup_outcome hf_backup_save(struct hf_backup_source *source, const str
                                       struct hf_backup_info *info, uint64_t *file_bytes, char *why, size_t why_size)
 {
     struct saving s = {.source = source, .target = target, .info = info, .why = why, .why_size = why_size};
+    bool replaces_segments =
+        source->tenant && info->record_bytes != 0 && !target->is_database && !target->is_raw_allowed;
     enum hf_backup_outcome outcome;
 
     if (target->is_database && !source->is_whole) {
@@ -235,20 +270,24 @@ enum hf_backup_outcome hf_backup_save(struct hf_backup_source *source, const str
         hf_free(s.raw_path);
         return outcome;
     }
-    if ((source->is_clean || target->is_raw_allowed) && !source->is_whole)
+    if ((source->is_clean || target->is_raw_allowed) && !source->is_whole && !replaces_segments)
         return write_file(&s, fetch_all, file_bytes);
     s.raw_path = temporary_path(target, "raw");
     s.clean_path = target->is_database ? hf_strdup(target->path) : temporary_path(target, "live");
-    outcome = fetch_raw(&s);
+    outcome = replaces_segments ? create_blocks(&s) : HF_BACKUP_SAVED;
+    if (outcome == HF_BACKUP_SAVED)
+        outcome = fetch_raw(&s);
     if (info->record_bytes == 0)
         hf_backup_end(source);
     if (outcome == HF_BACKUP_SAVED)
-        outcome = source->is_whole ? extract(&s) : rewrite(&s);
+        outcome = source->tenant ? extract(&s) : rewrite(&s);
     if (outcome == HF_BACKUP_SAVED && !target->is_database)
         outcome = write_file(&s, compress_clean, file_bytes);
     hf_tool_remove_database(s.raw_path);
     if (outcome != HF_BACKUP_SAVED || !target->is_database)
         hf_tool_remove_database(s.clean_path);
+    if (s.blocks)
+        fclose(s.blocks);
     hf_buf_free(&s.ranges);
     hf_free(s.raw_path);
     hf_free(s.clean_path);

@@ -1,7 +1,9 @@
-/* export_sqlite.c: see export_sqlite.h. The file consists of the stored pages, each followed by its reserved bytes. */
+/* export_sqlite.c: see export_sqlite.h. The file consists of the stored pages without deleted rows, each followed by
+ * its reserved bytes. */
 #include "data/export_sqlite.h"
 
 #include "dialect/computed.h"
+#include "engine/erasure.h"
 #include "inspect/sqlite_file.h"
 #include "store/pages.h"
 #include "tool/sql_database.h"
@@ -42,6 +44,15 @@ static bool write_empty(int fd, const char *name)
     return is_ok;
 }
 
+static int plan_erasure(const struct hf_btree_source *source, struct hf_erasure *out)
+{
+    int err = hf_erasure_plan(source, out);
+
+    if (err == 0 && out->is_malformed)
+        hf_tool_error(HF_ERASURE_WARNING);
+    return err;
+}
+
 /* ---- from a state ---------------------------------------------------------------------------------------- */
 
 static bool check(const struct hf_show *show, int err, bool has_right_sum)
@@ -59,6 +70,16 @@ static bool check(const struct hf_show *show, int err, bool has_right_sum)
     return false;
 }
 
+static int read_snapshot(void *data, uint32_t number, uint8_t *out)
+{
+    return hf_tool_is_stopped() ? HF_E_CANCELED : hf_pages_read(data, number, out);
+}
+
+int export_plan_erasure(struct hf_pages_snapshot *snapshot, struct hf_erasure *out)
+{
+    return plan_erasure(&(struct hf_btree_source){read_snapshot, snapshot, snapshot->state.n_pages}, out);
+}
+
 static bool write_snapshot(struct hf_show *show, struct hf_pages_snapshot *snapshot, int fd, const char *name,
                            bool is_quiet)
 {
@@ -66,11 +87,12 @@ static bool write_snapshot(struct hf_show *show, struct hf_pages_snapshot *snaps
     struct hf_tool_progress progress;
     struct hf_pages_sum sum = {0};
     struct hf_buf pages = {0};
+    struct hf_erasure erasure;
     bool is_ok = true;
-    int err = 0;
+    int err = export_plan_erasure(snapshot, &erasure);
 
     hf_tool_progress_begin(&progress, "exporting", (uint64_t)n_pages * HF_PAGE_SIZE, true, is_quiet);
-    for (uint32_t i = 0; i < n_pages && is_ok && !hf_tool_is_stopped(); i++) {
+    for (uint32_t i = 0; i < n_pages && is_ok && err == 0 && !hf_tool_is_stopped(); i++) {
         uint8_t *page = hf_buf_reserve(&pages, HF_PAGE_SIZE);
 
         err = hf_pages_read(snapshot, i + 1, page);
@@ -78,6 +100,7 @@ static bool write_snapshot(struct hf_show *show, struct hf_pages_snapshot *snaps
             break;
         memset(page + HF_PAGE_BYTES, 0, HF_PAGE_RESERVE);
         hf_pages_sum_change(&sum, i + 1, NULL, page);
+        (void)hf_erasure_apply(&erasure, i + 1, page);
         if (i == 0)
             hf_computed_erase(page);
         pages.len += HF_PAGE_SIZE;
@@ -88,6 +111,7 @@ static bool write_snapshot(struct hf_show *show, struct hf_pages_snapshot *snaps
     }
     hf_tool_progress_end(&progress);
     is_ok = is_ok && check(show, err, hf_pages_sum_eq(sum, snapshot->state.sum));
+    hf_erasure_free(&erasure);
     hf_buf_free(&pages);
     return is_ok;
 }
@@ -194,6 +218,36 @@ static int fetch_once(struct fetch *f)
     return code;
 }
 
+static int read_file(void *data, uint32_t number, uint8_t *out)
+{
+    const struct fetch *f = data;
+
+    if (hf_tool_is_stopped())
+        return HF_E_CANCELED;
+    return pread(f->fd, out, HF_PAGE_BYTES, (off_t)(number - 1) * HF_PAGE_SIZE) == HF_PAGE_BYTES ? 0 : HF_E_IO;
+}
+
+/* The use of a page is known only when all have arrived. */
+static int erase_deleted_rows(struct fetch *f)
+{
+    uint8_t page[HF_PAGE_BYTES];
+    struct hf_erasure erasure;
+    int err = plan_erasure(&(struct hf_btree_source){read_file, f, f->received.n_pages}, &erasure);
+
+    for (uint32_t i = 0; i < f->received.n_pages && err == 0; i++) {
+        err = read_file(f, i + 1, page);
+        if (err == 0 && hf_erasure_apply(&erasure, i + 1, page) &&
+            pwrite(f->fd, page, sizeof page, (off_t)i * HF_PAGE_SIZE) != sizeof page)
+            err = HF_E_IO;
+    }
+    hf_erasure_free(&erasure);
+    if (err == HF_E_CANCELED)
+        return hf_tool_fail(HF_TOOL_FAILED, "stopped");
+    return err == 0
+               ? HF_TOOL_OK
+               : hf_tool_fail(HF_TOOL_FAILED, "cannot erase the deleted rows in %s: %s", f->name, hf_strerror(err));
+}
+
 int export_fetch_sqlite(struct hf_tool *tool, int fd, const char *name, bool is_quiet, uint64_t *index)
 {
     struct fetch f = {.tool = tool, .fd = fd, .name = name};
@@ -206,6 +260,8 @@ int export_fetch_sqlite(struct hf_tool *tool, int fd, const char *name, bool is_
         code = fetch_once(&f);
     while (code == EXPORT_NEEDS_COPY && f.has_changed && ++n_attempts < FETCH_ATTEMPTS);
     hf_tool_progress_end(&f.progress);
+    if (code == HF_TOOL_OK)
+        code = erase_deleted_rows(&f);
     if (code == HF_TOOL_OK && f.received.n_pages == 0 && !write_empty(fd, name))
         code = HF_TOOL_FAILED;
     if (code == EXPORT_NEEDS_COPY && f.has_changed && !is_quiet)

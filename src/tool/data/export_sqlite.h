@@ -3,6 +3,7 @@
 #ifndef HF_DATA_EXPORT_SQLITE_H
 #define HF_DATA_EXPORT_SQLITE_H
 
+#include "engine/erasure.h"
 #include "inspect/show.h"
 #include "tool/tools.h"
 
@@ -13,5 +14,8 @@ bool export_write_sqlite(struct hf_show *show, const char *database, int fd, con
 /* Reads tool->sql_database directly from the cluster, and sets *index. Returns the exit code, or EXPORT_NEEDS_COPY if
  * the database changes too often or the server cannot send it. */
 int export_fetch_sqlite(struct hf_tool *tool, int fd, const char *name, bool is_quiet, uint64_t *index);
+
+/* hf_erasure_plan for a snapshot. It warns of a malformed database, and ends with HF_E_CANCELED at a signal. */
+HF_MUST_CHECK int export_plan_erasure(struct hf_pages_snapshot *snapshot, struct hf_erasure *out);
 
 #endif

@@ -51,8 +51,9 @@ struct fitting {
     char *lost_text;               /* LOST_TEXT_BYTES; required if any are lost */
 };
 
-static void fit_segments(struct hf_apply_ctx *cx, const struct fitting *f)
+static int fit_segments(void *data, struct hf_apply_ctx *cx)
 {
+    const struct fitting *f = data;
     struct hf_segment segment = {0};
     size_t at = 0;
 
@@ -68,9 +69,11 @@ static void fit_segments(struct hf_apply_ctx *cx, const struct fitting *f)
         hf_lost_describe(cx->store, f->lost, f->lost_text, LOST_TEXT_BYTES);
         hf_lost_drop(cx, f->lost);
     }
+    return 0;
 }
 
-static int fit(const char *database, const struct fitting *f, uint64_t *index, char *why, size_t why_size)
+int hf_segments_change_state(const char *database, uint64_t *index, int (*change)(void *data, struct hf_apply_ctx *cx),
+                             void *data, char *why, size_t why_size)
 {
     struct hf_store_config config = {.path = database, .level_max = HF_LEVEL_MAX};
     struct hf_apply_ctx cx = {0};
@@ -82,10 +85,9 @@ static int fit(const char *database, const struct fitting *f, uint64_t *index, c
         cx.now_ms = hf_store_log_time_ms(cx.store);
         cx.revision = ++*index << 16;
         hf_store_begin(cx.store, *index, hf_store_meta(cx.store)->applied_term, cx.now_ms);
-        fit_segments(&cx, f);
+        rc = change(data, &cx);
         hf_store_end(cx.store, hf_slice_str("restore"));
-        rc = hf_store_commit(cx.store);
-        if (rc != 0) {
+        if (rc == 0 && (rc = hf_store_commit(cx.store)) != 0) {
             (void)hf_store_error(cx.store, &text);
             snprintf(why, why_size, "%s", text);
         }
@@ -100,7 +102,8 @@ int hf_segments_fit_state(const char *database, enum hf_backup_records records, 
 {
     if (records != HF_BACKUP_NO_RECORDS && records != HF_BACKUP_ALL_RECORDS)
         return 0;
-    return fit(database, &(struct fitting){.drops_blocks = records == HF_BACKUP_NO_RECORDS}, index, why, why_size);
+    return hf_segments_change_state(database, index, fit_segments,
+                                    &(struct fitting){.drops_blocks = records == HF_BACKUP_NO_RECORDS}, why, why_size);
 }
 
 int hf_segments_fit_moment(const char *database, const struct hf_replay *replay, struct hf_buf *report, char *why,
@@ -113,7 +116,7 @@ int hf_segments_fit_moment(const char *database, const struct hf_replay *replay,
     if (!replay->has_tiered_segments && f.lost.len == 0)
         return 0;
     f.lost_text = hf_calloc(1, LOST_TEXT_BYTES);
-    rc = fit(database, &f, &index, why, why_size);
+    rc = hf_segments_change_state(database, &index, fit_segments, &f, why, why_size);
     if (f.in_tier.len != 0)
         hf_buf_printf(
             report,

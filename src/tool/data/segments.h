@@ -12,6 +12,10 @@
  * NULL, the blocks are also written to segment files there, and synced; the directory is created for the first one. */
 int hf_segments_unpack(const char *path, const char *database, struct hf_fs *fs, const char *dir,
                        struct hf_backup_info *info, bool is_quiet, char *why, size_t why_size);
+/* Runs `change` as one more entry of a closed database, and advances *index. After an error, discard the file. */
+struct hf_apply_ctx;
+int hf_segments_change_state(const char *database, uint64_t *index, int (*change)(void *data, struct hf_apply_ctx *cx),
+                             void *data, char *why, size_t why_size);
 /* Changes a restored database so that it needs exactly the blocks that its backup had. That may take one more log
  * index, which is added to *index. */
 int hf_segments_fit_state(const char *database, enum hf_backup_records records, uint64_t *index, char *why,

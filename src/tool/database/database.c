@@ -181,6 +181,21 @@ static int run_list(struct call *c)
 
 /* ---- changes --------------------------------------------------------------------------------------------- */
 
+/* The cluster copies all pages of the source, and a user of the extension could read the deleted rows in them. */
+static void erase_deleted_rows(struct call *c)
+{
+    struct hf_tool_request r = {0};
+    bool is_answered;
+
+    hf_tool_allow_long_replies(c->tool, COPY_S);
+    hf_tool_add_sql(&r, c->operands[1], WORDS(W("SQL.EXEC"), W("VACUUM")));
+    is_answered = hf_tool_send(c->tool, &r, HF_TOOL_ALWAYS) == HF_TOOL_ANSWERED;
+    if (!is_answered || hf_tool_is_error(r.replies[0], NULL))
+        hf_tool_error("warning: the copy has the deleted rows of its source until you run VACUUM in it: %s",
+                      is_answered ? r.replies[0]->str : c->tool->client.why);
+    hf_tool_request_free(&r);
+}
+
 static int run_change(struct call *c)
 {
     struct hf_slice words[11] = {W("SQL.DATABASE"), W(c->operands[0]), W(c->operands[1])};
@@ -199,6 +214,8 @@ static int run_change(struct call *c)
     }
     n += hf_tool_sql_option_words(c->copy.switches.on, c->copy.switches.off, words + n);
     code = hf_tool_change_sql_database(c->tool, words, n);
+    if (code == HF_TOOL_OK && c->copy.source)
+        erase_deleted_rows(c);
     if (code == HF_TOOL_OK)
         printf(c->tool->style == HF_TOOL_JSON ? "\"OK\"\n" : "OK\n");
     return code;

@@ -5,6 +5,7 @@
 #include "base/crashpoint.h"
 #include "base/mem.h"
 #include "base/sqlite_version.h"
+#include "data/export_sqlite.h"
 #include "dialect/missing.h"
 #include "entry/entry.h"
 #include "inspect/sqlite_file.h"
@@ -25,7 +26,9 @@ struct transfer {
     struct import *im;
     int fd;
     struct hf_pages_snapshot *snapshot;
-    struct hf_pages_state state; /* the sum is that of the pages read so far */
+    struct hf_erasure erasure;    /* of the snapshot */
+    struct hf_pages_sum original; /* of its pages that were read so far */
+    struct hf_pages_state state;  /* the sum is that of the pages sent so far */
     uint64_t id;
     bool is_in_doubt;
     bool is_empty; /* the only page is generated */
@@ -188,6 +191,10 @@ static bool read_pages(struct transfer *t, uint32_t first, uint32_t n, struct hf
             t->im->exit = HF_TOOL_FAILED;
             return false;
         }
+        if (t->snapshot) {
+            hf_pages_sum_change(&t->original, number, NULL, page);
+            (void)hf_erasure_apply(&t->erasure, number, page);
+        }
         hf_pages_sum_change(&t->state.sum, number, NULL, page);
     }
     return true;
@@ -247,7 +254,7 @@ static bool send_pages(struct transfer *t)
     }
     hf_tool_progress_end(&progress);
     hf_buf_free(&pages);
-    if (is_ok && t->snapshot && !hf_pages_sum_eq(t->state.sum, t->snapshot->state.sum)) {
+    if (is_ok && t->snapshot && !hf_pages_sum_eq(t->original, t->snapshot->state.sum)) {
         hf_tool_error("the source is damaged: its SQL pages do not match their checksum");
         t->im->exit = HF_TOOL_FAILED;
     }
@@ -361,8 +368,13 @@ int import_sqlite_file(struct import *im, const char *path, const char *name, co
 int import_snapshot(struct import *im, struct hf_pages_snapshot *snapshot)
 {
     struct transfer t = {.im = im, .snapshot = snapshot, .state.n_pages = snapshot->state.n_pages};
+    int code, err = 0;
 
     if (t.state.n_pages == 0 && im->tool->sql_database)
         t = (struct transfer){.im = im, .is_empty = true, .state.n_pages = 1};
-    return run(&t);
+    else if (!im->plan->is_dry)
+        err = export_plan_erasure(snapshot, &t.erasure);
+    code = err == 0 ? run(&t) : hf_tool_fail(HF_TOOL_FAILED, "cannot read the source: %s", hf_strerror(err));
+    hf_erasure_free(&t.erasure);
+    return code;
 }

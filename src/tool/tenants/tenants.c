@@ -32,7 +32,7 @@ static void print_help(void)
            "                              has no tenants, or if you select a part and NAME has no data there\n"
            "      --out FILE, --force     the export, which --key-file encrypts; replace FILE if it exists\n"
            "      --yes                   drop, restore, or import over existing data without asking\n"
-           "      --tmp DIR               directory for a copy, an unpacked backup or a replay\n"
+           "      --tmp DIR               directory for a copy, an export, an unpacked backup or a replay\n"
            "      --quiet                 do not show progress\n\n");
     printf("Limits; 0 removes a size, a rate or the limit on connections:\n"
            "      --max-bytes SIZE        keys, tables and topics together, such as 100mb\n"
@@ -77,8 +77,11 @@ static void print_export(const struct tenant_call *c, const struct hf_backup_inf
 
 static int run_export(struct tenant_call *c)
 {
-    const struct hf_backup_target target = {
-        .path = c->out, .level = EXPORT_LEVEL, .replace = c->replaces_file, .is_quiet = c->import.from.is_quiet};
+    const struct hf_backup_target target = {.path = c->out,
+                                            .tmp = c->import.replay.tmp,
+                                            .level = EXPORT_LEVEL,
+                                            .replace = c->replaces_file,
+                                            .is_quiet = c->import.from.is_quiet};
     struct hf_backup_info info;
     struct tenant_state state;
     uint64_t file_bytes = 0;
@@ -135,7 +138,8 @@ static const struct command {
     {"limit", "NAME [--max-bytes SIZE] [--eviction POLICY] [--max-connections N] [--request-rate N] [--byte-rate SIZE]",
      1, 1, LIMIT, LIMIT, tenant_limit},
     {"list", "[PATTERN]", 0, 1, 0, 0, tenant_list},
-    {"export", "NAME --out FILE [--force] [--key-file FILE]", 1, 1, OUT | FORCE | KEY, OUT, run_export},
+    {"export", "NAME --out FILE [--force] [--key-file FILE] [--tmp DIR]", 1, 1, OUT | FORCE | KEY | TMP, OUT,
+     run_export},
     {"import", "NAME SOURCE [--from TENANT | --from-root] [--yes] [selections]", 2, 2, FROM | STORED | PART | YES, 0,
      tenant_import},
     {"restore", "NAME [ARCHIVE] --at TIME | --index N | --before N [--yes]", 1, 2, STORED | YES, MOMENT,
