@@ -31,7 +31,7 @@ defect("finalize-ignores-members", "R802", "a leader ends the hold although a me
        case="unit_operate test_r802_finalize_needs_every_member_and_has_no_later_effect")
 
 defect("finalize-checks-one-shard", "R802", "the tool raises a shard while another one has an old member",
-       (TOOL, "if (!are_all_upgraded(u) ||", "if ((!$finalize-checks-one-shard && !are_all_upgraded(u)) ||"),
+       (TOOL, "if (!are_all_upgraded(u))", "if (!$finalize-checks-one-shard && !are_all_upgraded(u))"),
        case=f"{HOLD} test_finalize_is_repeated_after_a_failure_at_each_step")
 
 defect("finalize-skips-the-archive", "R802", "the tool does not complete the archive before it ends the hold",
