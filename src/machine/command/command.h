@@ -287,7 +287,7 @@ struct hf_inside {
     void *data;
     /* Receives the arguments of a nested command. */
     bool (*on_command)(void *data, const struct hf_args *words);
-    /* Receives a key that the command itself accesses, or with is_prefix a key prefix. access: enum hf_access. */
+    /* Receives a key or object that the command itself accesses, or with is_prefix a prefix. access: see resource.h. */
     bool (*on_key)(void *data, struct hf_slice key, bool is_prefix, unsigned access);
 };
 

@@ -14,7 +14,7 @@ struct hf_resource {
 };
 
 /* Key patterns also apply to objects that are not keys, such as tables and topics, by a name with a prefix
- * (acl/objects.c). A row adds this to the access of hf_inside.on_key for a key. Any other name is that of an object,
+ * (acl/objects.c). For a key, a row adds this to the enum hf_access of hf_inside.on_key. Any other name is an object,
  * so a new kind of object is closed to the patterns of keys unless they spell out its prefix. */
 #define HF_ACCESS_KEYSPACE (1u << 7)
 
