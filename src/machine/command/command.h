@@ -363,6 +363,12 @@ struct hf_command {
         uint8_t first, n, step;
         bool is_named_by_answer;
     } audit;
+    /* Which arguments may be secret (secret.h). A row whose doc.args names a password must set this. */
+    struct {
+        uint8_t from;      /* this argument and all later ones; 0 = none */
+        bool are_settings; /* instead, these are names and values of settings, whose rows decide */
+        bool has_commands; /* the arguments contain a command, although the row does not wrap one */
+    } secret;
     enum hf_special special;
     const struct hf_command *subcommands; /* ends with a row whose name is NULL */
     struct {
