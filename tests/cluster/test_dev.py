@@ -82,6 +82,16 @@ class deployed:
         assert code == 0 or kind is not None, out + err
 
 
+def test_secret_flags_do_not_become_arguments():
+    with deployed(env={"HOLDFASTD_FLAGS": "--requirepass s3cret --maxclients 99", "HOLDFAST_PASSWORD": "s3cret"}) as d:
+        d.ok("up")
+        for n in (1, 3):
+            with open(f"/proc/{d.pid(n)}/cmdline", "rb") as f:
+                words = f.read().split(b"\0")
+            assert b"--maxclients" in words and b"--requirepass" not in words and b"s3cret" not in words, words
+            assert d.call(n, "AUTH", "s3cret") == "OK"
+
+
 def test_it_does_what_it_says():
     with deployed() as d:
         out = d.ok("up")

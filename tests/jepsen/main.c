@@ -4,6 +4,7 @@
 #include "jepsen/application.h"
 
 #include "base/mem.h"
+#include "base/secret.h"
 
 #include <errno.h>
 #include <getopt.h>
@@ -291,6 +292,7 @@ static int check_options(struct hj_options *o)
 /* -1: go on; else the exit code. */
 static int parse_options(int argc, char **argv, struct hj_options *o)
 {
+    static char *password; /* lives as long as the process */
     double number = 0;
     int option;
 
@@ -386,7 +388,9 @@ static int parse_options(int argc, char **argv, struct hj_options *o)
             o->hook = optarg;
             break;
         case 'P':
-            o->password = optarg;
+            hf_free(password);
+            o->password = password = hf_strdup(optarg);
+            hf_conceal(optarg); /* for `ps` */
             break;
         case 'h':
             fputs(help, stdout);

@@ -140,7 +140,7 @@ LAYERS = {
         "rebalance": "tool config entry command local pipeline",
         "topics": "tool batch",
         "bench": "tool batch",
-        "dev": "tool data replay",
+        "dev": "tool config data replay",
         "setup": "tool cipher config data datadir entry replay tls",
         "docgen": "command local",
     },
@@ -174,7 +174,7 @@ PUBLIC = {
 
     "command": "args budget carrier client common_head doc events feed follow hidden limit local_ops metrics monitor "
                "confine debts feed_past nest operation ops pause placed point redis resource rows shortage slot status "
-               "realm realm_limit stored_map tenant_events tenant_ops subscription usage variable",
+               "realm realm_limit secret stored_map tenant_events tenant_ops subscription usage variable",
     "archive": "point",
     "rdb": "file_write",
     "acl": "binding caller kafka losses passwords reach rights sender tenant_record tenants",
@@ -209,9 +209,9 @@ PUBLIC = {
 
     "reach": "variables",
     "extension": "link wire",
-    "config": "keep lines processes",
-    "tool": "archive_status cli client info input local lost_triggers options secure shards sql_database stop tenants "
-            "times tools top exec",
+    "config": "conceal keep lines processes",
+    "tool": "archive_status arguments cli client info input local lost_triggers options secure shards sql_database "
+            "stop tenants times tools top exec",
     "follow": "apply compare cut source",
     "replay": "applier cut moment stopped",
     "shell": "csv_import load print session split",

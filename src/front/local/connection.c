@@ -262,6 +262,7 @@ const struct hf_command hf_commands_connection[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_FRAMING | HF_CMD_OWN_CONNECTION |
                  HF_CMD_TENANT,
         .local = local_hello,
+        .secret = {.has_commands = true}, /* its option AUTH reads like that command */
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Selects the protocol version, and optionally authenticates and names the connection.",
                 .since = "6.0.0",
@@ -273,6 +274,7 @@ const struct hf_command hf_commands_connection[] = {
         .arity = -2,
         .flags = HF_CMD_LOCAL | HF_CMD_FAST | HF_CMD_NO_AUTH | HF_CMD_LOADING | HF_CMD_OWN_CONNECTION | HF_CMD_TENANT,
         .local = local_auth,
+        .secret = {.from = 1},
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Authenticates the connection.",
                 .since = "1.0.0",

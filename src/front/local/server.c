@@ -435,6 +435,7 @@ static const struct hf_command config_subcommands[] = {
         .flags = HF_CMD_OPERATE | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_TENANT,
         .operate = operate_config_set,
         .audit = {.kind = HF_AUDIT_SETTINGS, .first = 2, .step = 2},
+        .secret = {.from = 2, .are_settings = true},
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Changes settings permanently while the node runs, on this node or on all nodes, depending "
                            "on the setting.",

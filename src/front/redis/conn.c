@@ -282,7 +282,7 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
     hf_histogram_record(stats->duration_us, duration_us);
     hf_login_count_time(&c->login, duration_us * 1000);
     hf_load_count(net->config.load, c->login.user, c->client.realm, command, args, reply->buf.len, duration_us * 1000);
-    if (!(command->flags & HF_CMD_NO_AUTH)) /* which have passwords */
+    if (!(command->flags & HF_CMD_NO_AUTH)) /* a client without a login must not displace entries */
         hf_net_slowlog_note(c, args, duration_us);
     hf_counter_add(stats->calls, 1);
     if (hf_reply_first_tag(hf_buf_slice(&reply->buf)) == HF_REPLY_ERROR)

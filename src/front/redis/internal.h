@@ -311,11 +311,6 @@ bool hf_net_monitor_is_allowed(const struct hf_net_conn *c);
 /* Sends a command of this client to net->monitors. */
 void hf_net_monitor_report(struct hf_net_conn *c, unsigned database, const struct hf_command *command,
                            const struct hf_args *args);
-/* Returns the position from which the words of AUTH, HELLO or a command with nested ones may contain a password, or
- * args->n. */
-uint32_t hf_net_first_secret(const struct hf_command *command, const struct hf_args *args);
-/* Returns the position of the password in HF.TENANT CREATE or SWITCH; at least n if there is none. */
-uint32_t hf_net_tenant_password(const struct hf_slice *words, uint32_t n);
 
 /* message.c */
 /* Returns the connection's share of a message with these bytes. Its length must be added to c->held_bytes. */

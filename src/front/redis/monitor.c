@@ -6,39 +6,13 @@
 
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/secret.h"
 
 #include <inttypes.h>
 
 /* A line is cut after about this many bytes, so that a large value neither blocks the loop nor exceeds the output
  * limit. */
 #define LINE_BYTES_MAX (1u << 20)
-
-uint32_t hf_net_tenant_password(const struct hf_slice *words, uint32_t n)
-{
-    if (n < 2 || !hf_slice_is(words[0], "hf.tenant"))
-        return n;
-    if (hf_slice_is(words[1], "create"))
-        return 3;
-    return hf_slice_is(words[1], "switch") ? 6 : n;
-}
-
-uint32_t hf_net_first_secret(const struct hf_command *command, const struct hf_args *args)
-{
-    /* Nested commands are found by their words, because the outer command may be malformed. */
-    if (!(command->flags & (HF_CMD_NO_AUTH | HF_CMD_WRAPS)) && command->special != HF_SPECIAL_READ &&
-        command->special != HF_SPECIAL_NODE)
-        return args->n;
-    for (uint32_t i = 0; i + 1 < args->n; i++) {
-        struct hf_slice word = args->at[i], next = args->at[i + 1];
-
-        if (hf_slice_is(word, "auth") || hf_slice_is(word, "auth2"))
-            return i + 1;
-        if ((hf_slice_is(word, "config") && hf_slice_is(next, "set")) ||
-            (hf_slice_is(word, "acl") && hf_slice_is(next, "setuser")) || hf_slice_is(word, "hf.tenant"))
-            return i + 2;
-    }
-    return args->n;
-}
 
 static void put_word(struct hf_buf *line, struct hf_slice word)
 {
@@ -62,11 +36,10 @@ static void put_word(struct hf_buf *line, struct hf_slice word)
     hf_buf_put_u8(line, '"');
 }
 
-static void put_line(struct hf_buf *line, const struct hf_net_conn *c, unsigned database,
-                     const struct hf_command *command, const struct hf_args *args)
+static void put_line(struct hf_buf *line, const struct hf_net_conn *c, unsigned database, const struct hf_args *args)
 {
     uint64_t us = c->net->ops.wall_us(c->net->ops.data);
-    uint32_t first_secret = hf_net_first_secret(command, args), i;
+    uint32_t first_secret = hf_command_first_secret(args), i;
 
     hf_buf_printf(line, "%" PRIu64 ".%06" PRIu64 " [%u ", us / 1000000, us % 1000000, database);
     if (hf_client_is_unix(&c->client))
@@ -76,7 +49,7 @@ static void put_line(struct hf_buf *line, const struct hf_net_conn *c, unsigned 
         line->len -= strlen(strrchr(c->client.addr, ':'));
     hf_buf_put_u8(line, ']');
     for (i = 0; i < args->n && line->len < LINE_BYTES_MAX; i++)
-        put_word(line, i < first_secret ? args->at[i] : hf_slice_str("(redacted)"));
+        put_word(line, i < first_secret ? args->at[i] : hf_slice_str(HF_REDACTED));
     if (i < args->n)
         hf_buf_printf(line, " \"... (%" PRIu32 " more arguments)\"", args->n - i);
     hf_buf_put_u8(line, 0);
@@ -99,7 +72,7 @@ void hf_net_monitor_report(struct hf_net_conn *c, unsigned database, const struc
 
     if (command->categories & HF_CATEGORY_ADMIN)
         return;
-    put_line(&line, c, database, command, hf_net_show_statements(args, &statements) ? &statements : args);
+    put_line(&line, c, database, hf_net_show_statements(args, &statements) ? &statements : args);
     hf_free(statements.at);
     hf_reply_status(&reply, (const char *)line.data);
     for (struct hf_net_conn *m = c->net->monitors; m != NULL; m = m->next_monitor) {

@@ -5,9 +5,8 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/local_ops.h"
+#include "command/secret.h"
 #include "local/client.h"
-
-#include <strings.h>
 
 /* As in Redis: what is left out is told in its place. */
 #define WORDS_MAX      32u
@@ -55,30 +54,7 @@ void hf_net_slowlog_clear(struct hf_net *net)
     cut(&net->slowlog, 0);
 }
 
-static bool has_word(struct hf_slice text, const char *word)
-{
-    size_t n = strlen(word);
-
-    for (size_t i = 0; i + n <= text.len; i++)
-        if (strncasecmp((const char *)text.ptr + i, word, n) == 0)
-            return true;
-    return false;
-}
-
-/* CONFIG SET of any password: the value stays out of it. And what ACL commands say of users, as in Redis. */
-static bool is_secret(const struct hf_command *command, const struct hf_args *words, uint32_t i)
-{
-    struct hf_args before = {words->at, i + 1};
-
-    if ((i >= 2 && hf_slice_is(words->at[0], "acl")) || (command != NULL && i >= hf_net_first_secret(command, &before)))
-        return true;
-    if (i >= hf_net_tenant_password(words->at, words->n))
-        return true;
-    return i >= 3 && i % 2 == 1 && words->at[0].len == 6 && has_word(words->at[0], "config") &&
-           (has_word(words->at[i - 1], "pass") || has_word(words->at[i - 1], "auth"));
-}
-
-static void put_word(struct hf_buf *out, const struct hf_command *command, const struct hf_args *words, uint32_t i)
+static void put_word(struct hf_buf *out, const struct hf_args *words, uint32_t i, uint32_t first_secret)
 {
     struct hf_slice word = words->at[i], name = words->at[0];
     bool is_sql = name.len > 4 && hf_slice_is(hf_slice(name.ptr, 4), "sql.");
@@ -87,8 +63,8 @@ static void put_word(struct hf_buf *out, const struct hf_command *command, const
 
     if (i + 1 == WORDS_MAX && words->n > WORDS_MAX) {
         hf_buf_printf(out, "... (%u more arguments)", words->n - WORDS_MAX + 1);
-    } else if (is_secret(command, words, i)) {
-        hf_buf_printf(out, "(redacted)");
+    } else if (i >= first_secret) {
+        hf_buf_printf(out, HF_REDACTED);
     } else if (word.len > bytes_max) {
         hf_buf_put(out, word.ptr, bytes_max);
         hf_buf_printf(out, "... (%zu more bytes)", word.len - bytes_max);
@@ -102,14 +78,14 @@ static void add_entry(struct hf_net_conn *c, const struct hf_args *words, uint64
     struct hf_net_slowlog *log = &c->net->slowlog;
     uint32_t n = words->n < WORDS_MAX ? words->n : WORDS_MAX;
     size_t end[WORDS_MAX + 2];
-    const struct hf_command *command = hf_command_find(words->at[0]);
+    uint32_t first_secret = hf_command_first_secret(&(struct hf_args){words->at, n});
     struct hf_buf text = {0};
     struct hf_net_slow *slow;
     const uint8_t *p;
 
     (void)hf_buf_reserve(&text, TEXT_BYTES_USUAL);
     for (uint32_t i = 0; i < n; i++) {
-        put_word(&text, command, words, i);
+        put_word(&text, words, i, first_secret);
         end[i] = text.len;
     }
     hf_net_login_put_address(c, &text);

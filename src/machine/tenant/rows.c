@@ -35,6 +35,7 @@ static const struct hf_command subcommands[] = {
     {.name = "hf.tenant|create",
      .arity = -4,
      CHANGES(create, HF_OP_TENANT_CREATE, HF_CMD_DENYOOM | HF_CMD_RIGHTS),
+     .secret = {.from = 3},
      DOC("O(log N) with N the number of users", "name:string password:string " LIMITS,
          "Creates a tenant, and a user with the same name. Returns the id of its realm.")},
     {.name = "hf.tenant|limit",
@@ -75,6 +76,7 @@ static const struct hf_command subcommands[] = {
     {.name = "hf.tenant|switch",
      .arity = -6,
      CHANGES(switch, HF_OP_TENANT_SWITCH, HF_CMD_RIGHTS),
+     .secret = {.from = 6},
      DOC("O(1)", "name:string old:integer new:integer receipt:integer [password:string]",
          "Replaces the live realm of a tenant with the staged one. With 0 as the old realm, it creates the tenant's "
          "user.")},

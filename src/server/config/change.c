@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "config/conceal.h"
 #include "config/table.h"
 
 #include <inttypes.h>
@@ -226,6 +227,8 @@ void hf_config_get(const struct hf_config *c, struct hf_slice pattern,
             snprintf(value, sizeof value, "%s", default_in_effect(c, &hf_defaults[s->low]));
         else
             hf_setting_print(c, s, value, sizeof value);
+        if (s->type == URL)
+            hf_setting_conceal(s, value);
         if (s->redis == NULL || strcmp(s->redis, s->name) == 0)
             get_redis_form(s, value, sizeof value);
         if (hf_glob_match(pattern, hf_slice_str(s->name), true))
@@ -240,6 +243,15 @@ void hf_config_get(const struct hf_config *c, struct hf_slice pattern,
     for (size_t i = 0; i < hf_n_redis_parameters; i++)
         if (hf_glob_match(pattern, hf_slice_str(hf_redis_parameters[i].name), true))
             cb(arg, hf_redis_parameters[i].name, c->run->inert[row_of(i)]);
+}
+
+enum hf_secrecy hf_config_secrecy(struct hf_slice name, struct hf_slice value)
+{
+    const struct hf_setting *s = find_setting(name);
+
+    if (s)
+        return hf_setting_is_secret(s, value) ? HF_SECRET_VALUE : HF_SECRET_NONE;
+    return find_inert(name) >= 0 ? HF_SECRET_NONE : HF_SECRET_BOTH;
 }
 
 /* ---- CONFIG SET --------------------------------------------------------------------------------------- */
@@ -478,7 +490,8 @@ static int read_line(struct hf_config *c, char *line, char *why, size_t why_size
         return HF_E_INVALID;
     replace_text(&c->run->kept[place_of(s)], value);
     origin = hf_config_origin(c, s);
-    if (origin && strcmp(before, value) != 0 && s->type != SECRET)
+    if (origin && strcmp(before, value) != 0 && !hf_setting_is_secret(s, hf_slice_str(before)) &&
+        !hf_setting_is_secret(s, hf_slice_str(value)))
         HF_LOG_INFO("config", "a setting that was changed at run time overrides the configured value",
                     "name=%s set_at_run_time=\"%s\" given_by=%s given=\"%s\"", s->name, value, origin, before);
     else if (origin && strcmp(before, value) != 0)

@@ -1,11 +1,11 @@
 /* config.c: loads the settings from their sources at startup. See config.h. */
 #include "base/address.h"
 #include "base/mem.h"
+#include "base/secret.h"
 #include "base/util.h"
 #include "config/processes.h"
 #include "config/table.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -18,14 +18,12 @@
 static bool load_environment(struct hf_config *c, char *err, size_t err_size)
 {
     for (size_t i = 0; i < hf_n_settings; i++) {
-        char name[80], why[256];
-        size_t n = (size_t)snprintf(name, sizeof name, "HOLDFAST_%s", hf_settings_table[i].name);
+        char name[HF_VARIABLE_BYTES], why[256];
         const char *value;
 
-        for (size_t k = 0; k < n; k++)
-            name[k] = name[k] == '-' ? '_' : (char)toupper((unsigned char)name[k]);
+        hf_setting_variable(&hf_settings_table[i], name);
         value = getenv(name);
-        if (!value)
+        if (!value || hf_setting_was_flag(&hf_settings_table[i]))
             continue;
         if (hf_setting_is_of_eviction(&hf_settings_table[i])) {
             hf_config_note_unset(c, &hf_settings_table[i], value, name);
@@ -37,17 +35,19 @@ static bool load_environment(struct hf_config *c, char *err, size_t err_size)
     return true;
 }
 
-/* len: of the option without its value. */
+/* len: of the option without its value, which may be secret. */
 static void describe_unknown(const char *arg, size_t len, char *err, size_t err_size)
 {
-    char name[64] = "";
+    char name[64] = "", shown[81];
 
+    snprintf(shown, sizeof shown, "%.*s", (int)len,
+             hf_url_has_secret(hf_slice_str(arg)) && *arg != '-' ? HF_REDACTED : arg);
     if (strncmp(arg, "--", 2) == 0)
         snprintf(name, sizeof name, "%.*s", (int)(len - 2), arg + 2);
     if (hf_redis_advice(name) != NULL)
         snprintf(err, err_size, "unknown option '--%s': %s", name, hf_redis_advice(name));
     else
-        snprintf(err, err_size, "unknown option '%.80s' (try --help-all)", arg);
+        snprintf(err, err_size, "unknown option '%s' (try --help-all)", shown);
 }
 
 struct flag {
@@ -130,6 +130,19 @@ static bool read_flags(int argc, char **argv, struct flag *flags, size_t *n, con
         flags[(*n)++].value = value;
     }
     return true;
+}
+
+/* Appends the flags that hf_config_move_secrets has taken from the command line. */
+static void read_moved_flags(struct flag *flags, size_t *n)
+{
+    for (size_t i = 0; i < hf_n_settings; i++) {
+        const struct hf_setting *s = &hf_settings_table[i];
+        char name[HF_VARIABLE_BYTES];
+
+        hf_setting_variable(s, name);
+        if (hf_setting_was_flag(s))
+            flags[(*n)++] = (struct flag){.name = s->name, .value = getenv(name), .n = strlen(s->name)};
+    }
 }
 
 bool hf_config_check_timeouts(uint64_t heartbeat_ms, uint64_t election_timeout_ms, char *err, size_t err_size)
@@ -250,7 +263,7 @@ bool hf_config_check_together(const struct hf_config *c, char *err, size_t err_s
 
 int hf_config_load(struct hf_config *out, int argc, char **argv, enum hf_config_want *want, char *err, size_t err_size)
 {
-    struct flag *flags = hf_calloc((size_t)argc + 1, sizeof *flags);
+    struct flag *flags = hf_calloc((size_t)argc + hf_n_settings, sizeof *flags);
     const char *path = NULL;
     size_t n = 0;
     bool ok = true;
@@ -269,6 +282,7 @@ int hf_config_load(struct hf_config *out, int argc, char **argv, enum hf_config_
             path = getenv("HOLDFAST_CONFIG");
         if (ok && path)
             ok = hf_config_load_file(out, path, err, err_size);
+        read_moved_flags(flags, &n);
         for (size_t i = 0; i < n && ok; i++) {
             int64_t unit;
             const struct hf_setting *s = hf_setting_find_any(flags[i].name, flags[i].n, &unit);

@@ -132,7 +132,7 @@ HF_MUST_CHECK int hf_config_load(struct hf_config *out, int argc, char **argv, e
                                  size_t err_size);
 void hf_config_free(struct hf_config *c);
 
-/* For --check: the settings that were given and their sources, without passwords. */
+/* For --check: the settings that were given and their sources, without secrets. */
 void hf_config_report(const struct hf_config *c, struct hf_buf *out);
 /* For --help: the settings that a first cluster needs. For --help-all: every setting that has a flag. */
 void hf_config_help(struct hf_buf *out, bool is_all);
@@ -180,8 +180,6 @@ void hf_config_get(const struct hf_config *c, struct hf_slice pattern,
  * failure, `err` is the error reply without "ERR ". */
 bool hf_config_check(const struct hf_config *c, const struct hf_slice *names, const struct hf_slice *values, uint32_t n,
                      bool *is_cluster, char *err, size_t err_size);
-/* Whether the name is that of a setting whose value may be shown. */
-bool hf_config_is_public(struct hf_slice name);
 /* Produces the value to replicate for a validated cluster setting: the value itself, or the hash of a secret. Returns
  * the required feature level. */
 uint32_t hf_config_replicated_value(struct hf_slice name, struct hf_slice value, struct hf_buf *out);

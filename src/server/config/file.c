@@ -82,7 +82,7 @@ bool hf_config_visit_value(const char *name, const char *value, hf_config_visit 
                                          .text = line,
                                          .is_listen = s->type == LISTEN,
                                          .is_address = s->type == LISTEN || s->type == ADDRESS,
-                                         .is_secret = s->type == SECRET,
+                                         .is_secret = hf_setting_is_secret(s, hf_slice_str(value)),
                                          .is_additive = s->type == LIMITS,
                                          .is_replicated = s->scope == REPLICATED});
     hf_free(line);
@@ -101,7 +101,7 @@ static void describe(const struct hf_setting *s, const char *value, char *out, s
 {
     struct hf_buf text = {0};
 
-    if (s->type == SECRET) {
+    if (hf_setting_is_secret(s, hf_slice_str(value))) {
         snprintf(out, cap, "%zu characters", strlen(value));
         return;
     }

@@ -1,5 +1,6 @@
 config_files = files(
   'change.c',
+  'conceal.c',
   'config.c',
   'file.c',
   'foreign.c',

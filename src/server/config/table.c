@@ -21,7 +21,7 @@
 /* The tier and the archive have the same settings for S3. */
 /* clang-format off */
 #define STORE_ROWS(store)                                                                                              \
-    {#store "-endpoint", TEXT, AT(store##_endpoint), "", 0, 0, FIXED, NULL, NULL, NULL,                                \
+    {#store "-endpoint", URL, AT(store##_endpoint), "", 0, 0, FIXED, NULL, NULL, NULL,                                 \
      "URL of the S3-compatible service of an s3:// " #store ", such as https://HOST:PORT; empty = Amazon S3"},         \
     {#store "-region", WORD, AT(store##_region), "us-east-1", 0, 64, FIXED, NULL, NULL, NULL,                          \
      "region of the " #store "'s bucket"},                                                                             \
@@ -129,7 +129,7 @@ const struct hf_setting hf_settings_table[] = {
      "file for the audit log, reopened on SIGHUP, or stderr; empty = none. See docs/operate/audit.md"},
     {"audit-connections", FLAG, AT(audit_connections), "no", 0, 0, FIXED, NULL, NULL, NULL,
      "whether the audit log also records client connections and disconnections"},
-    {"otlp-endpoint", TEXT, AT(otlp_endpoint), "", 0, 0, FIXED, NULL, NULL, "Traces",
+    {"otlp-endpoint", URL, AT(otlp_endpoint), "", 0, 0, FIXED, NULL, NULL, "Traces",
      "URL of an OpenTelemetry collector that receives command traces over HTTP, such as http://host:4318; empty = "
      "none. See docs/operate/monitoring.md"},
     {"otlp-headers", SECRET, AT(otlp_headers), "", 0, 0, FIXED, NULL, NULL, NULL,
@@ -385,13 +385,13 @@ const struct hf_setting hf_settings_table[] = {
     {"topics-dir", TEXT, AT(topics_dir), "", 0, 0, FIXED, NULL, NULL, NULL,
      "directory for this node's segment files, preferably on a disk of its own; empty = topics in dir. See "
      "docs/operate/topics.md"},
-    {"tier-url", TEXT, AT(tier_url), "", 0, 0, FIXED, NULL, NULL, NULL,
+    {"tier-url", URL, AT(tier_url), "", 0, 0, FIXED, NULL, NULL, NULL,
      "object store for old segments, the same for all nodes: s3://BUCKET/PREFIX, https://HOST/BUCKET/PREFIX, or the "
      "absolute path of a shared directory; empty = none. See docs/operate/object-storage.md"},
     STORE_ROWS(tier),
     {"tier-grace", SECONDS, AT(tier_grace_s), "604800", 0, 3153600000, CLUSTER, NULL, NULL, NULL,
      "time for which an object stays in the tier after its records are deleted, so that older backups remain complete"},
-    {"archive", TEXT, AT(archive), "", 0, 0, REPLICATED, NULL, NULL, "Archive",
+    {"archive", URL, AT(archive), "", 0, 0, REPLICATED, NULL, NULL, "Archive",
      "destination of the continuous backup: s3://BUCKET/PREFIX, or the absolute path of a directory that all nodes "
      "share; empty = none. See docs/operate/archive.md"},
     {"archive-interval", MILLIS, AT(archive_interval_ms), "5000", 10, 3600000, REPLICATED, NULL, NULL, NULL,

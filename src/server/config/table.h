@@ -9,6 +9,7 @@
  *   file.c      the syntax of the configuration file
  *   password.c  client passwords
  *   secret.c    the secret between nodes
+ *   conceal.c   which values are secret, and their removal from the command line
  *   change.c    CONFIG GET and SET, DIR/settings, cluster settings
  *   text.c      --help, the sample file, docs/reference/configuration.md */
 #ifndef HF_CONFIG_TABLE_H
@@ -21,6 +22,7 @@
 /* The types whose syntax is not obvious:
  *   TEXT     any text; not empty if `low` is 1
  *   SECRET   text that never appears in a log or a report
+ *   URL      text whose user information and query are secret
  *   WORD     at most `high` letters, digits, '.', '_' and '-'
  *   WORDS    at most `high` comma-separated names of zones
  *   ADDRESS  at most `high` comma-separated host:port
@@ -33,6 +35,7 @@
 enum hf_setting_type {
     TEXT,
     SECRET,
+    URL,
     WORD,
     WORDS,
     ADDRESS,
@@ -173,6 +176,17 @@ bool hf_config_check_together(const struct hf_config *c, char *err, size_t err_s
 
 /* Reads peer-secret-file and validates the secrets. */
 bool hf_config_read_secrets(struct hf_config *c, char *err, size_t err_size);
+
+/* ---- conceal.c ---- */
+
+bool hf_setting_is_secret(const struct hf_setting *s, struct hf_slice value);
+/* Overwrites the secret parts of the value with asterisks. */
+void hf_setting_conceal(const struct hf_setting *s, char *value);
+/* Writes the name of the environment variable of a setting. */
+#define HF_VARIABLE_BYTES 80
+void hf_setting_variable(const struct hf_setting *s, char out[HF_VARIABLE_BYTES]);
+/* Whether that variable stands for a flag (hf_config_move_secrets). */
+bool hf_setting_was_flag(const struct hf_setting *s);
 
 /* ---- change.c ---- */
 

@@ -9,6 +9,7 @@ static const char *placeholder(const struct hf_setting *s)
     switch (s->type) {
     case TEXT:
     case SECRET:
+    case URL:
         return "TEXT";
     case WORD:
         return "NAME";
@@ -233,6 +234,7 @@ void hf_config_report(const struct hf_config *c, struct hf_buf *out)
             continue;
         n++;
         hf_setting_print(c, s, value, sizeof value);
+        hf_setting_conceal(s, value);
         hf_buf_printf(out, "%s ", s->name);
         if (s->type == SECRET && *value)
             hf_buf_printf(out, "(%zu characters, not shown)", strlen(value));

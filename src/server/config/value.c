@@ -160,13 +160,6 @@ static const char *translate(const struct hf_setting *s, const char *value)
     return strcasecmp(value, "warning") == 0 ? "warn" : value;
 }
 
-bool hf_config_is_public(struct hf_slice name)
-{
-    const struct hf_setting *s = hf_setting_find((const char *)name.ptr, name.len);
-
-    return s != NULL && s->type != SECRET;
-}
-
 bool hf_setting_convert(const struct hf_setting *s, int64_t unit, const char *value, struct hf_default_text *out,
                         char *err, size_t err_size)
 {
@@ -185,9 +178,15 @@ bool hf_setting_check(const struct hf_setting *s, const char *value, uint64_t *n
     struct hf_default_text text;
     int64_t v;
 
+    /* The messages below quote the value. */
+    if (s->type > URL && strstr(value, "://")) {
+        snprintf(err, err_size, "%s cannot be a URL", s->name);
+        return false;
+    }
     switch (s->type) {
     case TEXT:
     case SECRET:
+    case URL:
         if (*value || s->low == 0)
             return true;
         snprintf(err, err_size, "%s must not be empty", s->name);

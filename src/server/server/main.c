@@ -5,7 +5,10 @@
 #include "base/diskwait.h"
 #include "base/fs_guard.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "cipher/cipher.h"
+#include "command/secret.h"
+#include "config/conceal.h"
 #include "datadir/ownership.h"
 #include "libcurl/libcurl.h"
 #include "server/memory.h"
@@ -139,7 +142,7 @@ static bool owns_files(const struct hf_config *c, char *why, size_t why_size)
            hf_ownership_check(c->topics_dir, HF_OPENER_NODE, why, why_size);
 }
 
-int main(int argc, char **argv)
+static int start(int argc, char **argv)
 {
     struct hf_server s = {.argv = argv};
     enum hf_config_want want;
@@ -148,7 +151,6 @@ int main(int argc, char **argv)
     const char *prefix;
     int code;
 
-    hf_memory_setup();
     if (hf_config_load(&s.config, argc, argv, &want, err, sizeof err) < 0) {
         fprintf(stderr, "holdfastd: %s\n", err);
         return HF_EXIT_CONFIG;
@@ -185,5 +187,18 @@ int main(int argc, char **argv)
         hf_server_restart(&s);
     hf_config_free(&s.config);
     hf_log_stop();
+    return code;
+}
+
+int main(int argc, char **argv)
+{
+    char **words;
+    int code;
+
+    hf_memory_setup();
+    hf_command_set_secrecy(hf_config_secrecy);
+    words = hf_config_move_secrets(argv, &argc);
+    code = start(argc, words);
+    hf_free(words);
     return code;
 }

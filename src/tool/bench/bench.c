@@ -2,6 +2,7 @@
  * tests. See bench.h. */
 #include "bench/bench.h"
 #include "base/mem.h"
+#include "tool/arguments.h"
 #include "tool/sql_database.h"
 
 #include <inttypes.h>
@@ -456,6 +457,7 @@ int hf_tool_bench(struct hf_tool *tool, int argc, char **argv)
         hf_bench_tests_list();
         return HF_TOOL_OK;
     }
+    hf_arguments_conceal_command(argc - i, argv + i);
     o.words = argv + i;
     o.n_words = (uint32_t)(argc - i);
     if (tool->style == HF_TOOL_JSON)

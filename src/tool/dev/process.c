@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "config/conceal.h"
 #include "data/offline.h"
 #include "dev/dev.h"
 
@@ -383,12 +384,15 @@ bool hf_dev_launch(const struct hf_dev *d, uint32_t n)
         ok = lifeline >= 0;
     }
     if (ok) {
+        int n_words = (int)w.n;
+        char **words = hf_config_move_secrets(w.at, &n_words); /* those of HOLDFASTD_FLAGS */
         char added[OPTIONAL_PORTS + 1][VARIABLE_BYTES], **environment = make_environment(d, n, added);
 
         snprintf(path, sizeof path, "%.4000s/node%u/log", d->dir, n);
-        pid = spawn(d->server, w.at, environment, path, true);
+        pid = spawn(d->server, words, environment, path, true);
         ok = pid != 0 || hf_dev_fail(d, "cannot start %s: %s", d->server, hf_strerror(hf_err_from_errno(errno)));
         hf_free(environment);
+        hf_free(words);
     }
     if (lifeline >= 0)
         close(lifeline);

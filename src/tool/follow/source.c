@@ -50,7 +50,7 @@ static bool read_password(struct hf_upstream *source, const char *path)
     return hf_tool_fail(false, "cannot read --source-password-file %s: %s", path, why);
 }
 
-bool hf_upstream_open(struct hf_upstream *source, const struct hf_tool *tool, char *url,
+bool hf_upstream_open(struct hf_upstream *source, const struct hf_tool *tool, const char *url,
                       const struct hf_upstream_options *options)
 {
     struct hf_tool *login = hf_malloc(sizeof *login);
@@ -67,7 +67,6 @@ bool hf_upstream_open(struct hf_upstream *source, const struct hf_tool *tool, ch
                               .sni = options->sni,
                               .timeout_ms = tool->timeout_ms};
     *source = (struct hf_upstream){.login = login, .url = hf_strdup(url)};
-    hf_options_hide_credentials(url);
     if (!hf_options_take_url(login, source->url, "the source"))
         return false;
     /* For redis-cli, redis://WORD@HOST has a password. If there is another password, the word is the user. */

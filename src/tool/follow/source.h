@@ -39,10 +39,9 @@ struct hf_upstream {
 
 /* Whether the text begins with redis://, rediss://, valkey:// or valkeys://. */
 bool hf_upstream_is_url(const char *text);
-/* Parses such a URL without connecting, and overwrites its password, so that `ps` does not show it. Takes the timeout
- * from `tool`. Prints an error and returns false if the URL or an option is invalid. Call hf_upstream_close in any
- * case. */
-bool hf_upstream_open(struct hf_upstream *source, const struct hf_tool *tool, char *url,
+/* Parses such a URL without connecting. Takes the timeout from `tool`. Prints an error and returns false if the URL or
+ * an option is invalid. Call hf_upstream_close in any case. */
+bool hf_upstream_open(struct hf_upstream *source, const struct hf_tool *tool, const char *url,
                       const struct hf_upstream_options *options);
 void hf_upstream_close(struct hf_upstream *source);
 

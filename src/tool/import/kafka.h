@@ -144,7 +144,7 @@ static inline const char *kafka_plural(uint64_t n)
 /* ---- kafka_source.c: the connection ---------------------------------------------------------------------- */
 
 /* These set m->im.exit and print an error on failure. kafka_close is needed in either case. */
-bool kafka_parse_url(struct kafka_move *m, char *url);
+bool kafka_parse_url(struct kafka_move *m, const char *url);
 bool kafka_connect(struct kafka_move *m);
 void kafka_close(struct kafka_move *m);
 /* The client that sees the records of open transactions. May be NULL after an error. */

@@ -190,7 +190,7 @@ static int cut_over(struct kafka_move *m)
 
 /* ---- the command ----------------------------------------------------------------------------------------- */
 
-static int run_step(struct kafka_move *m, char *url)
+static int run_step(struct kafka_move *m, const char *url)
 {
     const struct import_live *o = m->options;
 
@@ -216,7 +216,8 @@ static int run_step(struct kafka_move *m, char *url)
     return o->cuts_over ? cut_over(m) : copy_once(m);
 }
 
-int import_kafka_run(struct hf_tool *tool, const struct import_live *live, const struct import_plan *plan, char *url)
+int import_kafka_run(struct hf_tool *tool, const struct import_live *live, const struct import_plan *plan,
+                     const char *url)
 {
     struct kafka_move *m = hf_calloc(1, sizeof *m);
     int code;

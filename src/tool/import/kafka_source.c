@@ -87,7 +87,7 @@ static bool take_credentials(struct kafka_move *m, bool is_secure, const char *t
     return is_ok;
 }
 
-bool kafka_parse_url(struct kafka_move *m, char *url)
+bool kafka_parse_url(struct kafka_move *m, const char *url)
 {
     const struct hf_upstream_options *o = &m->options->source;
     const char *rest = strstr(url, "://") + 3, *at = strrchr(rest, '@');
@@ -108,7 +108,6 @@ bool kafka_parse_url(struct kafka_move *m, char *url)
         FAIL(m, HF_TOOL_USAGE, "--source-mechanism takes plain, scram-sha-256 or scram-sha-512");
     else
         (void)take_credentials(m, is_secure, rest, n_credentials);
-    hf_options_hide_credentials(url);
     return m->im.exit == HF_TOOL_OK;
 }
 

@@ -113,7 +113,7 @@ static int run_step(struct hf_tool *tool, struct import_live *l, const struct hf
     return follow_run(tool, source, &l->follow);
 }
 
-int import_live_run(struct hf_tool *tool, struct import_live *live, const struct import_plan *plan, char *operand,
+int import_live_run(struct hf_tool *tool, struct import_live *live, const struct import_plan *plan, const char *operand,
                     bool has_file_options)
 {
     bool has_patterns = plan->topic_patterns.len != 0 || plan->group_patterns.len != 0;

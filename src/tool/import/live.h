@@ -36,9 +36,10 @@ void import_live_print_help(void);
 /* Whether the command line has one of these options, or a URL of a source as its operand, which may be NULL. */
 bool import_live_is_meant(const struct import_live *live, const char *operand);
 /* has_file_options: an option was given that applies only to files and archives. Returns the exit code. */
-int import_live_run(struct hf_tool *tool, struct import_live *live, const struct import_plan *plan, char *operand,
+int import_live_run(struct hf_tool *tool, struct import_live *live, const struct import_plan *plan, const char *operand,
                     bool has_file_options);
 /* The same for a valid command line with a URL of Kafka. */
-int import_kafka_run(struct hf_tool *tool, const struct import_live *live, const struct import_plan *plan, char *url);
+int import_kafka_run(struct hf_tool *tool, const struct import_live *live, const struct import_plan *plan,
+                     const char *url);
 
 #endif

@@ -238,7 +238,7 @@ static void add_field(struct hf_renderer *r, struct hf_reader *in, uint8_t type)
         render_word(r, shown_name(r, hf_read_slice(in)), HF_RENDER_PLAIN);
         break;
     case 's':
-        render_word(r, hf_slice_str(hf_read_slice(in).len != 0 ? HF_RENDER_REDACTED : ""), HF_RENDER_PLAIN);
+        render_word(r, hf_slice_str(hf_read_slice(in).len != 0 ? HF_REDACTED : ""), HF_RENDER_PLAIN);
         break;
     case 'c':
         render_int(r, hf_read_u8(in));

@@ -4,9 +4,8 @@
 #ifndef HF_REPLAY_RENDER_H
 #define HF_REPLAY_RENDER_H
 
+#include "base/secret.h"
 #include "command/nest.h"
-
-#define HF_RENDER_REDACTED "(redacted)"
 
 enum hf_render_kind { HF_RENDER_PLAIN, HF_RENDER_KEY, HF_RENDER_TOPIC, HF_RENDER_VALUE };
 

@@ -10,7 +10,7 @@
 #include "command/pause.h"
 #include "command/tenant_events.h"
 #include "common/common.h"
-#include "config/config.h"
+#include "config/conceal.h"
 #include "coord/configure.h"
 #include "coord/edit.h"
 #include "coord/once.h"
@@ -479,10 +479,9 @@ static void rules(struct hf_renderer *r)
         enum hf_scram_hash hash;
 
         if (hf_acl_is_credential_rule(rule, &hash, &value) && value.len != 0)
-            literal(r, hash == HF_SCRAM_SHA_256 ? "scram-sha-256=" HF_RENDER_REDACTED
-                                                : "scram-sha-512=" HF_RENDER_REDACTED);
+            literal(r, hash == HF_SCRAM_SHA_256 ? "scram-sha-256=" HF_REDACTED : "scram-sha-512=" HF_REDACTED);
         else if (rule.len != 0 && (rule.ptr[0] == '#' || rule.ptr[0] == '!'))
-            literal(r, rule.ptr[0] == '#' ? ">" HF_RENDER_REDACTED : "<" HF_RENDER_REDACTED);
+            literal(r, rule.ptr[0] == '#' ? ">" HF_REDACTED : "<" HF_REDACTED);
         else
             render_word(r, rule, HF_RENDER_PLAIN);
     }
@@ -562,7 +561,9 @@ static void setting(struct hf_renderer *r)
 
         render_word(r, hf_slice(value.ptr, end ? (size_t)(end - value.ptr) : value.len), HF_RENDER_PLAIN);
     } else {
-        render_layout(r, is_config && hf_config_is_public(name) ? "n" : "s");
+        struct hf_reader ahead = r->in;
+
+        render_layout(r, is_config && hf_config_secrecy(name, hf_read_slice(&ahead)) == HF_SECRET_NONE ? "n" : "s");
     }
 }
 

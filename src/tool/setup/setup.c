@@ -5,10 +5,12 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "cipher/cipher.h"
+#include "config/conceal.h"
 #include "config/processes.h"
 #include "data/backup_file.h"
 #include "setup/choice.h"
 #include "setup/issuer.h"
+#include "tool/arguments.h"
 #include "tool/options.h"
 #include "tool/times.h"
 #include "tool/tools.h"
@@ -368,6 +370,8 @@ static bool take_pair(const struct hf_option *option, char *pair)
     if (!equals)
         return hf_tool_fail(false, "--set takes NAME=VALUE");
     *equals = 0;
+    if (hf_config_secrecy(hf_slice_str(pair), hf_slice_str(equals + 1)) != HF_SECRET_NONE)
+        hf_arguments_conceal(equals + 1);
     return give(option->data, "--set", pair, equals + 1);
 }
 
@@ -650,7 +654,7 @@ int hf_tool_setup(struct hf_tool *tool, int argc, char **argv)
         {"--key-file", .text = &setup.key_file},
         {"--out", .text = &call.dir},
         {"--package", .text = &setup.package},
-        {"--password", .text = &call.password},
+        {"--password", .text = &call.password, .is_secret = true},
         {"--no-password", .flag = &call.is_open},
         {"--tls", .flag = &setup.has_tls},
         {"--port", .number = &setup.port, .low = 1, .high = UINT16_MAX},

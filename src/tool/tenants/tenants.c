@@ -208,7 +208,7 @@ int hf_tool_tenant(struct hf_tool *tool, int argc, char **argv)
     struct hf_import_selection *s = &c.import.selection;
     const char *operands[3] = {0};
     const struct hf_option options[] = {
-        {"--password", .text = &c.password},
+        {"--password", .text = &c.password, .is_secret = true},
         {"--from", .needs = "the name of a tenant", .text = &c.import.other},
         {"--from-root", .flag = &c.import.is_root},
         {"--out", .needs = "a file", .text = &c.out},

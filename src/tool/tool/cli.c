@@ -7,6 +7,7 @@
 #include "base/util.h"
 #include "command/command.h"
 #include "local/local.h"
+#include "tool/arguments.h"
 #include "tool/options.h"
 #include "tool/tenants.h"
 
@@ -356,6 +357,7 @@ int hf_tool_cli(struct hf_tool *tool, int argc, char **argv)
         }
         return hf_options_unknown(argc, argv, i, print_help);
     }
+    hf_arguments_conceal_command(argc - i, argv + i);
     code = check_options(&cli, &o, i < argc);
     if (code != HF_TOOL_OK)
         return code;

@@ -22,8 +22,8 @@ void hf_cli_words_add(struct hf_cli_words *w, const void *text, size_t n);
 bool hf_cli_words_split(struct hf_cli_words *out, struct hf_slice line);
 /* Whether word i exists and equals `word`, ignoring case. */
 bool hf_cli_word_is(const struct hf_cli_words *w, uint32_t i, const char *word);
-/* Whether the command contains a password. Such lines are not saved in the history. */
-bool hf_cli_words_have_secret(const struct hf_cli_words *w);
+/* Whether the command in this line has a secret word (command/secret.h). The command table must be ready. */
+bool hf_cli_line_has_secret(struct hf_slice line);
 
 /* ---- edit.c: the line editor ------------------------------------------------------------------------------ */
 

@@ -1,20 +1,33 @@
 /* errors.c: prints the tool's errors, and recognizes those of a server. See tools.h. */
 #include "tool/tools.h"
 
+#include "tool/arguments.h"
+
 #include <holdfast/errors.h>
 #include <stdarg.h>
+#include <stdlib.h>
+
+static void (*filter)(char *text);
+
+void hf_tool_filter_errors(void (*cb)(char *text))
+{
+    filter = cb;
+}
 
 void hf_tool_error(const char *format, ...)
 {
     va_list args;
+    char *text;
+    int n;
 
-    flockfile(stderr); /* other threads print too */
-    fputs("holdfast: ", stderr);
     va_start(args, format);
-    vfprintf(stderr, format, args);
+    n = vasprintf(&text, format, args);
     va_end(args);
-    fputc('\n', stderr);
-    funlockfile(stderr);
+    if (n >= 0 && filter)
+        filter(text);
+    fprintf(stderr, "holdfast: %s\n", n >= 0 ? text : "out of memory");
+    if (n >= 0)
+        free(text);
 }
 
 void hf_tool_put_printable(struct hf_buf *out, struct hf_slice text)

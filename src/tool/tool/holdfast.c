@@ -1,6 +1,9 @@
 /* holdfast.c: the entry point of the command-line tool, which finds and calls the subcommand. See tools.h. */
 #include "base/buf.h"
+#include "command/secret.h"
+#include "config/conceal.h"
 #include "store/store.h"
+#include "tool/arguments.h"
 #include "tool/exec.h"
 #include "tool/options.h"
 #include "tool/secure.h"
@@ -139,6 +142,8 @@ int main(int argc, char **argv)
     int i = 1, code = HF_TOOL_USAGE;
     sighandler_t inherited = signal(SIGPIPE, SIG_IGN);
 
+    argv = hf_arguments_take(argc, argv);
+    hf_command_set_secrecy(hf_config_secrecy);
     open_standard_streams();
     hf_store_setup();
     hf_tool_read_variables(&tool);
@@ -156,6 +161,7 @@ int main(int argc, char **argv)
             printf("holdfast " HF_VERSION "\n");
             return HF_TOOL_OK;
         }
+        hf_options_conceal_unknown(argv[i]);
         if (argv[i][0] == '-')
             return hf_tool_fail(HF_TOOL_USAGE, "unknown option '%s' (try --help)", argv[i]);
         if (strcmp(argv[i], "help") == 0 && i + 2 == argc) { /* "help status" is "status --help" */
@@ -171,9 +177,9 @@ int main(int argc, char **argv)
     for (size_t k = 0; k < N_SUBCOMMANDS; k++) {
         if (strcmp(name, subcommands[k].name) == 0) {
             if (subcommands[k].scope == LOCAL && i > 2)
-                return hf_tool_fail(HF_TOOL_USAGE,
-                                    "%s does not connect to a server, so '%s' does not apply (try holdfast %s --help)",
-                                    name, argv[1], name);
+                return hf_tool_fail(
+                    HF_TOOL_USAGE, "%s does not connect to a server, so '%.*s' does not apply (try holdfast %s --help)",
+                    name, (int)strcspn(argv[1], "="), argv[1], name);
             tool.root_only = subcommands[k].scope == TENANT ? NULL : name;
             if (tool.root_only && hf_tool_refuses_tenant(&tool, name))
                 return HF_TOOL_USAGE;

@@ -1,5 +1,6 @@
 sources = files(
   'archive_status.c',
+  'arguments.c',
   'bulk.c',
   'check.c',
   'check_indexes.c',

@@ -4,8 +4,10 @@
 
 #include "base/address.h"
 #include "base/assert.h"
+#include "base/secret.h"
 #include "base/util.h"
 #include "reach/reach.h"
+#include "tool/arguments.h"
 #include "tool/tenants.h"
 
 #include <getopt.h>
@@ -89,7 +91,7 @@ bool hf_options_take_url(struct hf_tool *tool, char *uri, const char *what)
     path = strchr(host, '/');
     if (!slashes || scheme == 4 || (path && path[1] && strcmp(path, "/0") != 0))
         return hf_tool_fail(false, "%s must be redis://[[USER]:PASSWORD@]HOST[:PORT][/0], not '%s'", what,
-                            strchr(host, '@') ? "(redacted)" : uri);
+                            hf_url_has_secret(hf_slice_str(uri)) ? HF_REDACTED : uri);
     if (path)
         *path = 0;
     at = strrchr(host, '@');
@@ -116,13 +118,10 @@ bool hf_options_take_url(struct hf_tool *tool, char *uri, const char *what)
     return true;
 }
 
-void hf_options_hide_credentials(char *text)
+void hf_options_conceal_unknown(char *text)
 {
-    char *slashes = strstr(text, "://");
-    const char *at = strrchr(text, '@');
-
-    if (slashes && at && at > slashes)
-        memset(slashes + 3, '*', (size_t)(at - slashes - 3));
+    if (*text == '-' && strchr(text, '='))
+        hf_conceal(strchr(text, '=') + 1);
 }
 
 static bool take_uri(const struct hf_option *option, char *uri)
@@ -208,9 +207,9 @@ static void add_common_options(struct syntax *s, struct hf_tool *tool)
         {"-h", .needs = "the name of a host (--help prints help)", .text = &tool->host, .take = take_host},
         {"-p", .text = &tool->port, .take = take_port},
         {"-u", .needs = "a value", .take = take_uri, .data = tool},
-        {"-a", .text = &tool->password},
-        {"--password", .text = &tool->password},
-        {"--pass", .text = &tool->password},
+        {"-a", .text = &tool->password, .is_secret = true},
+        {"--password", .text = &tool->password, .is_secret = true},
+        {"--pass", .text = &tool->password, .is_secret = true},
         {"--user", .text = &tool->user},
         {"--tenant", .needs = "the name of a tenant", .text = &tool->tenant, .take = take_tenant, .data = tool},
         {"--askpass", .flag = &tool->is_asking_password},
@@ -246,6 +245,8 @@ static bool apply(struct hf_tool *tool, const struct hf_option *o, char *value)
 {
     int64_t n;
 
+    if (o->is_secret)
+        hf_arguments_conceal(value);
     if (o->text)
         *o->text = value;
     if (o->number) {
@@ -294,7 +295,7 @@ int hf_options_unknown(int argc, char **argv, int i, void (*help)(void))
         help();
         return HF_TOOL_OK;
     }
-    hf_options_hide_credentials(argv[i]);
+    hf_options_conceal_unknown(argv[i]);
     return hf_tool_fail(HF_TOOL_USAGE, "%s does not accept '%s' (try holdfast %s --help)", argv[0], argv[i], argv[0]);
 }
 

@@ -12,6 +12,7 @@ struct hf_option {
     const char **text;
     uint64_t *number, low, high;
     bool *flag;               /* set to true */
+    bool is_secret;           /* the value is removed from the command line (arguments.h) */
     enum hf_tool_style style; /* stored in the tool unless it is HF_TOOL_AUTO */
     /* Prints an error and returns false to reject the option. */
     bool (*take)(const struct hf_option *option, char *value);
@@ -35,8 +36,8 @@ bool hf_options_parse(struct hf_tool *tool, const struct hf_option *table, int a
 /* Applies redis://USER:PASSWORD@HOST:PORT as -u does. Splits the text in place; the tool keeps pointers into it. Prints
  * an error about `what` and returns false if it is invalid. */
 bool hf_options_take_url(struct hf_tool *tool, char *uri, const char *what);
-/* Overwrites the user and the password if the text contains a URL. */
-void hf_options_hide_credentials(char *text);
+/* Prepares an unknown argument for a message: the value of a misspelled option may be a password. */
+void hf_options_conceal_unknown(char *text);
 
 /* The description of the common options, for --help. */
 extern const char hf_tool_options_help[];

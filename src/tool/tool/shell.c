@@ -1,5 +1,6 @@
 /* shell.c: the interactive shell of `holdfast cli`, with command history, and with completion and help from the command
  * table. */
+#include "base/secret.h"
 #include "command/command.h"
 #include "tool/cli.h"
 
@@ -93,7 +94,7 @@ int hf_cli_shell(struct hf_cli *cli)
     while (!is_done) {
         struct hf_cli_words w = {0};
         char prompt[HF_TOOL_SERVER_SIZE + 8];
-        bool is_whole;
+        bool is_whole, is_own;
 
         snprintf(prompt, sizeof prompt, "%s%s> ", tool->link ? tool->link_server : "not connected",
                  cli->is_in_transaction ? "(TX)" : "");
@@ -101,13 +102,14 @@ int hf_cli_shell(struct hf_cli *cli)
             printf("\n");
             break;
         }
-        /* Of a line with a quote that is not closed, the words before it tell what it is. */
-        is_whole = hf_cli_words_split(&w, hf_slice(line.data, line.len));
-        if (w.n > 0 && !hf_cli_words_have_secret(&w))
-            hf_cli_editor_remember(editor);
+        is_whole = hf_cli_words_split(&w, hf_buf_slice(&line));
         is_done = is_whole && w.n == 1 && (hf_cli_word_is(&w, 0, "quit") || hf_cli_word_is(&w, 0, "exit"));
-        if (!is_done && !(is_whole && run_own(cli, editor, &w)))
-            (void)hf_cli_run_line(cli, hf_slice(line.data, line.len));
+        is_own = is_done || (is_whole && run_own(cli, editor, &w));
+        if (w.n > 0 &&
+            !(is_own ? hf_url_has_secret(hf_slice_str(w.at[w.n > 1])) : hf_cli_line_has_secret(hf_buf_slice(&line))))
+            hf_cli_editor_remember(editor);
+        if (!is_own)
+            (void)hf_cli_run_line(cli, hf_buf_slice(&line));
         hf_cli_words_free(&w);
     }
     hf_cli_editor_close(editor);

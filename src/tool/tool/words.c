@@ -1,6 +1,7 @@
-/* words.c: the word lists of `holdfast cli`, and the detection of commands that contain a password. See cli.h. */
+/* words.c: the word lists of `holdfast cli`, and whether a line has a secret one. See cli.h. */
 #include "base/words.h"
 #include "base/mem.h"
+#include "command/secret.h"
 #include "tool/cli.h"
 
 #include <string.h>
@@ -45,30 +46,22 @@ bool hf_cli_word_is(const struct hf_cli_words *w, uint32_t i, const char *word)
     return i < w->n && w->len[i] == strlen(word) && strcasecmp(w->at[i], word) == 0;
 }
 
-/* Does this word stand behind the first `from`? */
-static bool has_word(const struct hf_cli_words *w, uint32_t from, const char *word)
+bool hf_cli_line_has_secret(struct hf_slice line)
 {
-    for (uint32_t i = from; i < w->n; i++)
-        if (hf_cli_word_is(w, i, word))
-            return true;
-    return false;
-}
+    struct hf_cli_words w = {0};
+    struct hf_slice *words;
+    uint32_t at;
+    bool has_secret;
 
-bool hf_cli_words_have_secret(const struct hf_cli_words *w)
-{
-    /* A number before the command repeats it. */
-    uint32_t at = w->n > 0 && strspn(w->at[0], "0123456789") == w->len[0];
-
-    if (hf_cli_word_is(w, at, "auth"))
-        return true;
-    if (hf_cli_word_is(w, at, "hello") || hf_cli_word_is(w, at, "migrate"))
-        return has_word(w, at + 1, "auth") || has_word(w, at + 1, "auth2");
-    if (hf_cli_word_is(w, at, "acl"))
-        return hf_cli_word_is(w, at + 1, "setuser");
-    if (!hf_cli_word_is(w, at, "config") || !hf_cli_word_is(w, at + 1, "set"))
-        return false;
-    for (uint32_t i = at + 2; i < w->n; i += 2) /* requirepass, cluster-requirepass, masterauth, tls-key-file-pass */
-        if (strcasestr(w->at[i], "pass") || strcasestr(w->at[i], "auth"))
-            return true;
-    return false;
+    /* The whole line stands for the word that has an unclosed quote. */
+    if (!hf_cli_words_split(&w, line))
+        hf_cli_words_add(&w, line.ptr, line.len);
+    words = hf_calloc((size_t)w.n + 1, sizeof *words);
+    for (uint32_t i = 0; i < w.n; i++)
+        words[i] = hf_slice(w.at[i], w.len[i]);
+    at = w.n > 0 && strspn(w.at[0], "0123456789") == w.len[0]; /* a number before the command repeats it */
+    has_secret = hf_command_first_secret(&(struct hf_args){words + at, w.n - at}) < w.n - at;
+    hf_free(words);
+    hf_cli_words_free(&w);
+    return has_secret;
 }

@@ -5,6 +5,7 @@
 #include "command/doc.h"
 #include "command/hidden.h"
 #include "command/ops.h"
+#include "command/secret.h"
 #include "harness.h"
 #include "payload.h"
 
@@ -555,12 +556,31 @@ START_TEST(test_plan_refuses_keys_that_the_store_cannot_hold)
 }
 END_TEST
 
+/* A new command cannot be forgotten: the names of its arguments show that it needs the member `secret`. */
+START_TEST(test_rows_with_passwords_or_commands_mark_their_secrets)
+{
+    for (uint16_t id = 0; id < hf_command_count(); id++) {
+        const struct hf_command *row = hf_command_at(id);
+        const char *args = row->doc.args != NULL ? row->doc.args : "";
+        size_t n = strcspn(row->name, "|");
+        struct hf_slice words[] = {hf_slice(row->name, n), hf_slice_str(row->name + n + (row->name[n] != 0)),
+                                   hf_slice_str("auth"), hf_slice_str("password")};
+
+        if (strstr(args, "pass") || strstr(args, "secret") || strstr(args, "credential") || strstr(args, "url:"))
+            ck_assert_msg(row->secret.from != 0 || row->secret.has_commands, "%s", row->name);
+        if (strstr(args, "command:"))
+            ck_assert_msg(hf_command_first_secret(&(struct hf_args){words, 4}) == 3, "%s", row->name);
+    }
+}
+END_TEST
+
 Suite *suite_table(void)
 {
     Suite *s = suite_create("table");
     TCase *tc = tcase_create("rows");
 
     tcase_add_test(tc, test_rows_are_complete_and_consistent);
+    tcase_add_test(tc, test_rows_with_passwords_or_commands_mark_their_secrets);
     tcase_add_test(tc, test_op_numbers_never_change);
     tcase_add_test(tc, test_internal_rows_are_hidden);
     tcase_add_test(tc, test_level_that_a_command_needs);

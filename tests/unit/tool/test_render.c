@@ -123,7 +123,7 @@ static void plan_again(void *data, const struct hf_rendered *c)
     hf_buf_put_u8(&text, 0);
     /* These are not shown as complete commands. */
     if (!(c->flags & (HF_RENDER_INTERNAL | HF_RENDER_BY_NODE)) && c->op != HF_OP_TXN &&
-        c->op != HF_OP_FUNCTION_RESTORE && !strstr((char *)text.data, HF_RENDER_REDACTED)) {
+        c->op != HF_OP_FUNCTION_RESTORE && !strstr((char *)text.data, HF_REDACTED)) {
         row = plan_words(&c->words, &plan);
         ck_assert_msg(row && plan.op == c->op && hf_slice_eq(hf_buf_slice(&plan.payload), c->payload), "%s: %s", line,
                       (char *)text.data);
