@@ -175,3 +175,136 @@ export async function a_lost_login_returns_to_the_same_view() {
         async () => (await page.getByLabel('Pattern').inputValue()) === 'user:*',
     );
 }
+
+async function type_line(page, line) {
+    const checked = page.waitForResponse('**/ui/secret');
+
+    await page.fill('#console-line', line);
+    await page.keyboard.press('Enter');
+    await checked;
+}
+
+const stored = (page) => page.evaluate(() => JSON.stringify([{ ...sessionStorage }, { ...localStorage }]));
+
+async function recalled(page) {
+    await page.fill('#console-line', '');
+    await page.keyboard.press('ArrowUp');
+    return page.inputValue('#console-line');
+}
+
+export async function the_history_omits_secrets() {
+    const page = await browser.open(url_of(1, 'console'));
+
+    await type_line(page, 'CONFIG GET maxclients');
+    for (const line of [
+        'HF.TENANT CREATE "no name" s3cret',
+        'PING\n"auth" s3cret',
+        'HF.ONCE 1 1 ACL SETUSER a >s3cret',
+        'HF.TENANT CREATE a "s3cret',
+        'CONFIG SET archive https://me:s3cret@127.0.0.1/b',
+    ]) {
+        await type_line(page, line);
+        await until('the line is forgotten', async () => (await recalled(page)) === 'CONFIG GET maxclients');
+        assert.doesNotMatch(await stored(page), /s3cret/);
+    }
+    await page.reload();
+    assert.equal(await recalled(page), 'CONFIG GET maxclients');
+}
+
+/* Leaves the word "salary" in the keys, the query box, the console and its history. */
+async function work_as_ada() {
+    await cluster.run(...USERS, ['ACL', 'SETUSER', 'bob', '-scan']); /* which would list the key for him too */
+    const page = await open_as('ada', 'long secret', 'sql');
+
+    await page.fill('#sql-text', "SELECT 'salary'");
+    await page.goto(url_of(1, 'keys?match=salary*&key=salary:7'));
+    await page.locator('#key .value').getByText('100').waitFor();
+    await page.goto(url_of(1, 'console'));
+    await type_line(page, 'GET salary:7');
+    await page.locator('.answer').getByText('"100"').waitFor();
+    await until('the history is stored', async () => /GET salary/.test(await stored(page)));
+    return page;
+}
+
+async function assert_no_trace(page) {
+    const values = await page.locator('input, textarea').evaluateAll((all) => all.map((each) => each.value));
+
+    assert.doesNotMatch([page.url(), await page.content(), await stored(page), ...values].join(), /salary/);
+}
+
+async function assert_that_bob_finds_nothing(page) {
+    await page.locator('#login').waitFor();
+    await assert_no_trace(page);
+    await log_in(page, 'bob', 'word');
+    await page.locator('#user').getByText('bob').waitFor();
+    await page.locator('#console-line').waitFor();
+    assert.equal(await recalled(page), '');
+    /* The entry of the former user leads to its view, but not to its key. */
+    await page.evaluate(() => history.back());
+    await page.getByLabel('Pattern').waitFor();
+    await assert_no_trace(page);
+    await page.goto(url_of(1, 'sql'));
+    assert.equal(await page.inputValue('#sql-text'), '');
+}
+
+const refresh = (page) => page.evaluate(() => dispatchEvent(new Event('holdfast-refresh'))).catch(() => {});
+
+export async function the_next_user_finds_nothing_after_a_logout() {
+    const page = await work_as_ada();
+
+    await page.getByRole('button', { name: 'Log out' }).click();
+    await assert_that_bob_finds_nothing(page);
+}
+
+export async function a_logout_reduces_the_address_to_the_view() {
+    await cluster.run(...USERS);
+    const page = await open_as('ada', 'long secret', 'keys?key=salary:7');
+
+    await page.getByRole('button', { name: 'Log out' }).click();
+    await page.locator('#login').waitFor();
+    assert.equal(page.url(), url_of(1, 'keys'));
+}
+
+export async function the_next_user_finds_nothing_after_the_deletion_of_a_user() {
+    const page = await work_as_ada();
+
+    await cluster.run(['ACL', 'DELUSER', 'ada']);
+    await assert_that_bob_finds_nothing(page);
+}
+
+export async function the_next_user_finds_nothing_after_a_restart() {
+    const page = await work_as_ada();
+
+    await cluster.kill(1);
+    await cluster.start(1);
+    await refresh(page);
+    await assert_that_bob_finds_nothing(page);
+}
+
+export async function the_next_user_finds_nothing_after_an_expiry_and_a_reload() {
+    const page = await work_as_ada();
+
+    await page.reload();
+    assert.equal(await recalled(page), 'GET salary:7');
+    /* The node ends the connections, as it does when they are unused, and the page does not learn of it. */
+    await page.evaluate(async () => {
+        for (const token of Object.values(JSON.parse(sessionStorage.getItem('holdfast-login')).tokens)) {
+            const headers = { 'Content-Type': 'application/json', Authorization: `Bearer ${token}` };
+
+            await fetch('/ui/logout', { method: 'POST', headers, body: '{}' });
+        }
+        location.reload();
+    }).catch(() => {}); /* the reload may come before the result */
+    await assert_that_bob_finds_nothing(page);
+}
+
+export async function a_revived_document_shows_nothing_of_an_ended_login() {
+    const page = await work_as_ada();
+
+    /* Automated browsers keep no documents for Back, so this is what such a document would find. */
+    await page.evaluate(() => {
+        sessionStorage.setItem('holdfast-login', 'null');
+        setTimeout(() => dispatchEvent(new PageTransitionEvent('pageshow', { persisted: true })));
+    });
+    await assert_that_bob_finds_nothing(page);
+}

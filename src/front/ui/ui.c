@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/command.h"
+#include "command/secret.h"
 #include "ui/files.h"
 #include "ui/guard.h"
 #include "ui/json.h"
@@ -332,6 +333,15 @@ static void on_words(void *run, const struct hf_args *words)
     hf_ui_run_add(run, words, refusal_of(words));
 }
 
+/* The run gets no command, so its session completes it at once with these replies. */
+static void on_words_of_history(void *data, const struct hf_args *words)
+{
+    struct hf_buf *out = &((struct hf_ui_run *)data)->replies;
+
+    hf_buf_printf(out, "%s%s", out->data[out->len - 1] == '[' ? "" : ",",
+                  hf_command_first_secret(words) < words->n ? "true" : "false");
+}
+
 static void on_ran(struct hf_ui_session *s, struct hf_ui_run *run)
 {
     struct login *l = hf_ui_session_data(s);
@@ -362,7 +372,9 @@ static struct login *require_login(struct hf_ui *ui, struct hf_admin_request *r)
 static void parse_commands(struct hf_job *job)
 {
     struct parsing *p = job->data;
-    const char *wrong = hf_json_read_commands(p->request->body, HF_UI_COMMANDS_MAX, &p->run->tenant, on_words, p->run);
+    bool is_of_history = strcmp(p->request->url, "/ui/secret") == 0;
+    const char *wrong = hf_json_read_commands(p->request->body, HF_UI_COMMANDS_MAX, &p->run->tenant,
+                                              is_of_history ? on_words_of_history : on_words, p->run);
 
     if (wrong != NULL)
         hf_json_put_error(&p->error, hf_slice_str(wrong));
@@ -428,7 +440,7 @@ static bool is_json(const char *type)
 
 static bool has_commands(const struct hf_admin_request *r)
 {
-    return strcmp(r->url, "/ui/run") == 0 || strcmp(r->url, "/ui/check") == 0;
+    return strcmp(r->url, "/ui/run") == 0 || strcmp(r->url, "/ui/check") == 0 || strcmp(r->url, "/ui/secret") == 0;
 }
 
 static void serve_post(struct hf_ui *ui, struct hf_admin_request *r)

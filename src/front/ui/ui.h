@@ -5,6 +5,7 @@
  *   POST /ui/login       {"user":"ada","password":"..."}: {"token":"...","user":"ada"}
  *   POST /ui/run         with the token, {"commands":[["GET","k"]]}: {"replies":["v"]}; see reply.h for the format
  *   POST /ui/check       the same, but runs nothing: {"replies":[true]} if the user has the permissions
+ *   POST /ui/secret      likewise: {"replies":[true]} if the command has a secret word (command/secret.h)
  *   POST /ui/logout
  *
  * The commands run in the root, or with "tenant":"NAME" in that tenant. If the user cannot enter it, each command

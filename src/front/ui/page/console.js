@@ -2,21 +2,19 @@
 import { completions, docs_of, load_docs } from './docs.js';
 import { h, show } from './dom.js';
 import { error_of } from './reply.js';
-import { run, tenant, who } from './server.js';
+import { keep, kept, may_have_secret, run, tenant, who } from './server.js';
 import { bytes_of, duration, shown, size } from './text.js';
 import { split, written } from './words.js';
 
-const STORED = 'holdfast-console';
 const HISTORY_MAX = 200,
     ANSWERS_MAX = 200;
 /* An answer of more is cut: the page would stall. */
 const CHARS_MAX = 200000;
-/* Lines that may contain a password are not kept. */
-const SECRET = /^\s*(auth|hello|acl|config|migrate)\b/i;
 /* Their replies are texts of several lines, for people. */
 const WRITTEN_OUT = /^\s*(info|lolwut|(client|cluster)\s+(list|info|nodes))\b/i;
 
-const lines = JSON.parse(sessionStorage.getItem(STORED) ?? '[]');
+/* The history: {text, is_checked}. Only lines in which the node has found no secret are stored. */
+const lines = (kept('console') ?? []).map((text) => ({ text, is_checked: true }));
 let at = lines.length; /* the line of the history that is shown; its length: a new one */
 let draft = '';
 let database = 0,
@@ -27,13 +25,28 @@ let matches = [],
 let running = Promise.resolve();
 let parts;
 
-function remember(line) {
-    if (line !== lines[lines.length - 1] && !SECRET.test(line)) {
-        lines.push(line);
-        lines.splice(0, lines.length - HISTORY_MAX);
-        sessionStorage.setItem(STORED, JSON.stringify(lines));
-    }
+/* The input can be recalled at once. It is removed again unless the node reports that it has no secret. */
+async function remember(text, commands) {
+    const line = { text, is_checked: false };
+    const is_repeated = text === lines.at(-1)?.text;
+
+    if (!is_repeated) lines.push(line);
+    lines.splice(0, lines.length - HISTORY_MAX);
     at = lines.length;
+    if (is_repeated) return;
+    const words = commands.map((command) => split(command) ?? command.replace(/["']/g, '').split(/\s+/));
+
+    line.is_checked = !(await may_have_secret(words));
+    const i = lines.indexOf(line);
+
+    if (!line.is_checked && i >= 0) {
+        lines.splice(i, 1);
+        if (at > i) at--;
+    }
+    keep(
+        'console',
+        lines.filter((l) => l.is_checked).map((l) => l.text),
+    );
 }
 
 function show_prompt() {
@@ -132,9 +145,14 @@ function enter() {
     const text = parts.input.value;
 
     if (!text.trim()) return;
-    remember(text.trim());
+    const commands = text
+        .split('\n')
+        .map((line) => line.trim())
+        .filter(Boolean);
+
+    remember(text.trim(), commands);
     put('');
-    for (const line of text.split('\n').filter((l) => l.trim())) running = running.then(() => run_line(line.trim()));
+    for (const line of commands) running = running.then(() => run_line(line));
 }
 
 function complete(step) {
@@ -156,7 +174,7 @@ function recall(step) {
     if (next < 0 || next > lines.length) return;
     if (at === lines.length) draft = parts.input.value;
     at = next;
-    put(at === lines.length ? draft : lines[at]);
+    put(at === lines.length ? draft : lines[at].text);
 }
 
 function on_key(event) {

@@ -9,7 +9,17 @@ import { is_sharded, probe_shards } from './listing.js';
 import { load } from './load.js';
 import { members_view } from './members.js';
 import { overview } from './overview.js';
-import { is_new, log_in, log_out, tenant, who } from './server.js';
+import {
+    confirm_login,
+    has_password,
+    is_leaving,
+    is_new,
+    leave_document,
+    log_in,
+    log_out,
+    tenant,
+    who,
+} from './server.js';
 import { shards_view } from './shards.js';
 import { sql } from './sql.js';
 import { tenants } from './tenants.js';
@@ -32,7 +42,6 @@ let is_asking = false,
     is_due = false;
 let leader_told = null; /* the leader that was announced last */
 let login_error = '';
-let is_leaving = false; /* the page is about to load anew, which would lose what was typed into the form */
 
 /* ---- the line that tells how the cluster is ---------------------------------------------------------------------- */
 
@@ -112,7 +121,7 @@ function show_login() {
     const was_out = !by_id('login').hidden;
     const { here } = cluster;
 
-    by_id('login').hidden = !is_out || is_leaving;
+    by_id('login').hidden = !is_out || is_leaving(); /* the reload would lose what is typed into the form */
     by_id('views').hidden = is_out;
     show(
         by_id('user'),
@@ -139,32 +148,54 @@ async function enter(event) {
         login_error = failure.message;
     }
     show_login();
-    if (who() !== null) {
+    if (who() !== null && claim_address()) {
         sections.get(view).querySelector('h1').focus();
         ask_now();
     }
 }
 
-/* Loads the page anew, so that nothing of what this user has seen stays in it. */
-async function leave() {
-    is_leaving = true;
-    dispatchEvent(new Event('holdfast-logout'));
-    await log_out().catch(() => {}); /* the node forgets it by itself */
-    location.reload();
+const reduce_address = () => history.replaceState(null, '', location.pathname + location.hash.split('?')[0]);
+
+function leave() {
+    if (has_password()) reduce_address();
+    log_out();
+}
+
+/* The reload may take a while, or fail. */
+function remove_views() {
+    for (const section of sections.values()) section.remove();
+    show_login();
+}
+
+/* An address can name a tenant, a key or a pattern, so each entry of the tab's history belongs to the user who has opened
+ * it. Another user gets only its view, in a new document; the result is then false. */
+function claim_address() {
+    const owner = history.state?.user;
+
+    if (who() === null || owner === who()) return true;
+    if (owner === undefined) {
+        if (has_password()) history.replaceState({ user: who() }, '');
+        return true;
+    }
+    reduce_address();
+    leave_document();
+    return false;
 }
 
 /* ---- asking for news --------------------------------------------------------------------------------------------- */
 
 async function ask() {
+    const began_ms = Date.now();
+
     await look();
     show_state();
     if (who() === null || cluster.is_away) return;
     try {
         await view.refresh();
+        await confirm_login(began_ms); /* a view may have needed no request */
         if (tenant === null) await probe_shards();
     } catch (failure) {
         if (!failure.why) throw failure;
-        if (failure.why === 'login') login_error = failure.message;
         if (failure.why === 'away') await look();
     }
     show_state();
@@ -173,6 +204,7 @@ async function ask() {
 /* One at a time, and none while nobody looks. */
 async function ask_now() {
     clearTimeout(timer);
+    if (is_leaving()) return;
     if (is_asking || document.hidden) {
         is_due = is_asking;
         return;
@@ -195,6 +227,7 @@ function open_view() {
     const next = VIEWS.find((v) => v.name === name) ?? VIEWS[0];
     const has_changed = next !== view;
 
+    if (is_leaving() || !claim_address()) return;
     if (!sections.has(next)) {
         const section = h(
             'section',
@@ -225,11 +258,13 @@ async function start() {
         event.preventDefault(); /* the address names the view */
         by_id('main').focus();
     });
-    addEventListener('hashchange', open_view);
     addEventListener('holdfast-login', show_login);
+    addEventListener('holdfast-leave', remove_views);
+    if (is_new()) await log_in().catch(() => {}); /* the form is there for everybody else */
+    else if (who() !== null) await confirm_login(Date.now()).catch(() => {}); /* before a view shows what it has kept */
+    addEventListener('hashchange', open_view);
     addEventListener('holdfast-refresh', ask_now);
     document.addEventListener('visibilitychange', ask_now);
-    if (is_new()) await log_in().catch(() => {}); /* the form is there for everybody else */
     open_view();
     show_login();
 }

@@ -23,21 +23,51 @@ export class Failure extends Error {
 /* How long a connection may be unused; the node ends it after 15 minutes. */
 const IDLE_MS = 300e3;
 
-/* {tokens, user, is_open: it took no password}, or null. Lives as long as the tab, also when that is loaded again. Each
- * token has a connection of its own: "console", with a selected database and a transaction that last; "sql", for
+/* {tokens, user, is_open: it took no password, kept}, or null. Lives as long as the tab, also when that is loaded again.
+ * Each token has a connection of its own: "console", with a selected database and a transaction that last; "sql", for
  * statements that may run long; and "page" for all else. */
 let login = JSON.parse(sessionStorage.getItem(STORED));
+let has_ended = false;
 
 /* Nobody has logged in or out in this tab yet. */
 export const is_new = () => sessionStorage.getItem(STORED) === null;
 
 function remember(fresh) {
     login = fresh;
+    sessionStorage.clear();
     sessionStorage.setItem(STORED, JSON.stringify(fresh));
     dispatchEvent(new Event('holdfast-login')); /* the frame of the page shows the form or hides it */
 }
 
 export const who = () => login?.user ?? null;
+export const has_password = () => login !== null && !login.is_open;
+
+/* The only storage of the views. It is part of the login, so it survives a reload, but never reaches the next user. */
+export const kept = (name) => login?.kept?.[name];
+
+export function keep(name, value) {
+    if (!login) return;
+    login.kept = { ...login.kept, [name]: value };
+    sessionStorage.setItem(STORED, JSON.stringify(login));
+}
+
+/* A document serves only one user: the next one gets a new document, so no view needs code to forget its data. */
+export async function leave_document(before = null) {
+    has_ended = true;
+    login = null;
+    dispatchEvent(new Event('holdfast-leave')); /* the frame of the page removes the views */
+    await before;
+    location.reload();
+}
+
+export const is_leaving = () => has_ended;
+
+/* Back and Forward can revive a document whose login has ended in another one. */
+addEventListener('pageshow', (event) => {
+    const current = JSON.parse(sessionStorage.getItem(STORED));
+
+    if (event.persisted && (has_ended || current?.tokens.page !== login?.tokens.page)) leave_document();
+});
 
 async function ask(path, options, patience_ms = PATIENCE_MS) {
     let response, text;
@@ -88,26 +118,29 @@ export async function log_in(user = 'default', password = '') {
         const { status: code, body } = await post('login', is_open ? {} : { user, password });
 
         if (code !== 200) {
-            remember(null);
+            if (login) log_out();
+            else remember(null);
             throw new Failure('refused', body?.error ?? `The node returned ${code}.`);
         }
         tokens[connection] = body.token;
         name = body.user;
     }
-    remember({ tokens, user: name, is_open });
+    if (!has_ended) remember({ tokens, user: name, is_open, kept: login?.kept });
 }
 
-export async function log_out() {
-    const { tokens } = login;
-
+/* Every end of a login comes here, also one that the node has reported. The node ends unused connections by itself, so
+ * a failure is ignored. */
+export function log_out() {
+    if (!login) return;
+    leave_document(Promise.allSettled(Object.values(login.tokens).map((t) => post('logout', {}, t, LOGOUT_MS))));
     remember(null);
-    await Promise.all(Object.values(tokens).map((token) => post('logout', {}, token, LOGOUT_MS)));
 }
 
 /* A request without the tenant would move its connection to the root, which ends SELECT and WATCH. */
 const request_of = (commands) => (tenant === null ? { commands } : { commands, tenant });
 
 const used_ms = { console: Date.now(), sql: Date.now() };
+let confirmed_ms = 0;
 
 /* Keeps the connections of the console and the query box open while other views are in use. */
 function keep_connections() {
@@ -130,17 +163,32 @@ export async function run(commands, { connection = 'page', patience_ms = PATIENC
         await log_in();
         if (connection === 'console')
             throw new Failure('login', 'The connection was closed. The new one uses database 0.');
-        ({ status: code, body } = await ask_node());
+        if (login) ({ status: code, body } = await ask_node());
     }
     if (code === 401) {
-        remember(null);
+        log_out();
         throw new Failure('login', 'Log in to continue.');
     }
     if (code === 503) throw new Failure('away', body?.error ?? 'The node is stopping.');
     if (code !== 200) throw new Failure('refused', body?.error ?? `The node returned ${code}.`);
+    if (!login) throw new Failure('login', 'Log in to continue.'); /* it has ended during the request */
     if (connection !== 'page') used_ms[connection] = Date.now();
+    else confirmed_ms = Date.now();
     keep_connections();
     return body.replies;
+}
+
+/* Ends a user's login that the node no longer knows, unless a request since that time has shown that it is valid. */
+export async function confirm_login(since_ms) {
+    if (has_password() && confirmed_ms < since_ms) await run([], { path: 'check' });
+}
+
+/* Returns whether one of the commands has a secret word, or the node does not tell. Unlike run(), it never renews the
+ * login, which would hide the loss of its connection from the console. */
+export async function may_have_secret(commands) {
+    const answer = await post('secret', { commands }, login?.tokens.page).catch(() => null);
+
+    return answer?.status !== 200 || answer.body.replies.some(Boolean);
 }
 
 /* Takes {name: commands}, and returns the set of the names for whose commands the user has all permissions. */

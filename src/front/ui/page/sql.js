@@ -4,10 +4,9 @@ import { h, show, table } from './dom.js';
 import { put_text, take_text } from './link.js';
 import { refusals } from './refusal.js';
 import { cut_of, error_of, fields, is_text, number, text_in } from './reply.js';
-import { permitted, read, run, tenant } from './server.js';
+import { keep, kept, permitted, read, run, tenant } from './server.js';
 import { count, duration, escaped, plural, shown, size } from './text.js';
 
-const STORED = 'holdfast-sql';
 const DEFAULT = 'default';
 const NAMES_MAX = 500,
     SUGGESTIONS_MAX = 50,
@@ -187,7 +186,7 @@ async function run_statement() {
 
 function put_statement(text) {
     parts.input.value = text;
-    sessionStorage.setItem(STORED, text);
+    keep('sql', text);
 }
 
 function on_key(event) {
@@ -205,12 +204,10 @@ function build_form() {
         spellcheck: 'false',
         placeholder: 'SELECT 1',
         onkeydown: on_key,
-        oninput: () => sessionStorage.setItem(STORED, parts.input.value),
+        oninput: () => keep('sql', parts.input.value),
     });
-    parts.input.value = sessionStorage.getItem(STORED) ?? '';
+    parts.input.value = kept('sql') ?? '';
     parts.may_write = h('input', { type: 'checkbox' });
-    /* A statement can contain secrets, which the next user of this tab must not see. */
-    addEventListener('holdfast-logout', () => put_statement(''));
     return h(
         'form',
         {
