@@ -10,6 +10,7 @@ import tempfile
 from browser import Page
 from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, Cluster, Conn, at, free_ports, run_tests, tool, wait_for
 from replies import error_of
+from shards import Sharded
 from shells import Terminal
 
 SECRET = "s3cret-of-16-characters"
@@ -118,6 +119,14 @@ def test_a_node_shows_no_secret():
         assert SECRET not in shown and f"@{closed}/v1/traces?" in shown, shown
         assert closed.encode() in node.call("CONFIG", "GET", "otlp-endpoint")[1]
         assert SECRET not in str(node.call("CONFIG", "GET", "*")) + str(node.call("INFO", "everything"))
+
+
+def test_a_node_keeps_its_secret_when_it_restarts_itself():
+    """An idle node does that when it joins a shard, and again when it forks. Its peers demand the secret."""
+    with Sharded(2, voters=1, extra=["--peer-secret", SECRET]) as c:
+        shown = [command_line(node.proc.pid) for node in c.nodes]
+        assert SECRET not in str(shown) and "--peer-secret" not in shown[-1], shown
+        assert c.call("SET", c.key_in(1), "v") == "OK"
 
 
 def test_check_prints_no_secret():
