@@ -409,6 +409,16 @@ groups:
         annotations:
           summary: Any host that reaches the peer port of {{ $labels.instance }} can join the cluster
           description: Set up certificates or a secret between the nodes, see docs/operate/tls.md.
+      - alert: HoldfastMetricsRestricted
+        # A node that is not ready may be unable to check a login.
+        expr: holdfast_metrics_restricted == 1 and holdfast_ready == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Prometheus reads {{ $labels.instance }} without a login
+          description: >-
+            The series with names are missing, so the alerts on tenants and consumer groups cannot fire. Give the job a
+            user, see docs/details/monitoring.md.
       - alert: HoldfastBackupsStopped
         # Of a cluster that once had some: a node forgets it when it starts. For daily backups take 2 days.
         expr: |

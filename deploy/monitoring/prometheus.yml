@@ -12,6 +12,8 @@ scrape_configs:
     static_configs:
       - targets: ["127.0.0.1:8379", "127.0.0.1:8380", "127.0.0.1:8381"] # the HTTP ports
         labels: {cluster: main}
+    # If clients need a login (see docs/details/monitoring.md):
+    # basic_auth: {username: holdfast-metrics, password_file: prometheus-password}
     # With http-tls:
     # scheme: https
     # tls_config: {ca_file: ca.crt}

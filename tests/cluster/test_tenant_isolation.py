@@ -249,8 +249,6 @@ class Probe:
                 self.require(status in (401, 403) or path == "/ui/logout", "allowed", path, status, text)
             elif kind == "public":
                 text = self.actor.stream().fetch(path) if port == "sql" else page.request("GET", path)[2]
-                if path == "/metrics":  # it needs no login, and its labels name the root's topics and tables
-                    text = re.sub(f'="{MARK}"', "", text.decode())
                 self.note((path,), text)
             else:
                 for target in self.targets:

@@ -202,10 +202,12 @@ PUBLIC = {
     "replica": "space",
 
     "local": "client pubsub route",
-    "client": "certificates drain rates",
+    "client": "certificates drain lone rates",
     "pipeline": "ddl probe_format schema_events summary",
     "redis": "net session",
     "http": "admin",
+    "ui": "guard",
+    "hrana": "scan",
 
     "reach": "variables",
     "extension": "link wire",

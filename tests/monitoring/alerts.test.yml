@@ -46,6 +46,20 @@ tests:
       - {expr: 'count(ALERTS{alertstate="firing"}) or vector(0)', eval_time: 106m, exp_samples: [{labels: '{}', value: 0}]}
       - {expr: 'count(ALERTS{alertstate="firing"}) or vector(0)', eval_time: 199m, exp_samples: [{labels: '{}', value: 0}]}
 
+  - name: Prometheus has no login for node a; b is idle, and c accepts the login
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_metrics_restricted{instance="a"}', values: 1x20}
+      - {series: 'holdfast_metrics_restricted{instance="b"}', values: 1x20}
+      - {series: 'holdfast_metrics_restricted{instance="c"}', values: 0x20}
+      - {series: 'holdfast_ready{instance="a"}', values: 1x20}
+      - {series: 'holdfast_ready{instance="b"}', values: 0x20}
+      - {series: 'holdfast_ready{instance="c"}', values: 1x20}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="HoldfastMetricsRestricted", alertstate="firing"})
+        eval_time: 16m
+        exp_samples: [{labels: '{instance="a"}', value: 1}]
+
   - name: an entry is slow on node a, hangs on b, and has ended c
     interval: 1m
     input_series:

@@ -14,12 +14,14 @@ from kafka_wire import Kafka  # noqa: E402
 from tenants import create, login  # noqa: E402
 
 PAGE = TOP / "docs/reference/metrics.md"
+PRIVATE = {"tenant", "user", "database", "table", "topic", "group"}
 INTRODUCTION = """# Metrics
 
 This page is generated from the output of a cluster (`tests/monitoring/test_reference.py --rewrite`); do not edit it.
 Each node serves its own metrics at `/metrics` on its HTTP port. Some appear only when their feature is in use, or only
 on the leader. Counters restart from 0 with the node. A histogram has the series `_bucket`, `_sum` and `_count`.
-[Monitoring](../operate/monitoring.md) describes the alerts and the dashboard.
+Series with the label `tenant`, `user`, `database`, `table`, `topic` or `group` can need a login.
+[Monitoring](../operate/monitoring.md) describes that login, the alerts and the dashboard.
 
 | Metric | Type | Labels | Description |
 | --- | --- | --- | --- |
@@ -89,6 +91,12 @@ def test_the_reference_has_every_metric():
     with c:
         use_every_feature(c)
         metrics = exported(c.nodes)
+        c.leader().call("CONFIG", "SET", "cluster-requirepass", "secret")
+        for node in c.nodes:
+            wait_for("the password", lambda: node.counter("metrics_restricted"))
+        public = exported(c.nodes)
+    omitted = {label for name in public for label in set(metrics.get(name, public[name])[1]) - set(public[name][1])}
+    assert omitted == PRIVATE, f"src/front/http/names.c must list the labels that are harmless: {omitted ^ PRIVATE}"
     assert registered() <= set(metrics), f"use_every_feature must bring about {registered() - set(metrics)}"
     assert all(text for _, _, text in metrics.values()), [name for name in metrics if not metrics[name][2]]
     if "--rewrite" in sys.argv:

@@ -5,6 +5,7 @@
  * account.c       the limit on the memory of all connections
  * secure.c        TLS of the ports
  * login.c         users, passwords and permission checks
+ * lone.c          the same for a request without a connection (lone.h)
  * protect.c       protected mode, and the root beside tenants
  * news.c          whether this node has the current users
  * realm.c         the tenant of a connection

@@ -6,6 +6,7 @@
  * other side until it returns them with hf_uv_call. Everything else belongs to the HTTP thread. */
 #include "http/admin.h"
 
+#include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include "http/http.h"
@@ -24,12 +25,21 @@
 #define PART_BYTES  (64u << 10) /* of a response, so that the stream does not hold a second copy of it */
 #define NO_ANSWER   "the node does not answer"
 
+/* The loop gets a copy of each request for /metrics, because its connection may end meanwhile. */
+struct scrape {
+    struct hf_admin_request request;
+    char *host, *authorization;
+    enum hf_admin_access access;
+};
+
 /* The loop generates a page once for all who wait, so a blocked loop accumulates no work. */
 struct page {
     struct hf_admin *admin;
-    bool is_asked; /* the loop has `answer` */
+    bool is_asked; /* the loop has `answer` and `scrapes` */
     uint64_t round;
     struct hf_admin_answer answer;
+    struct scrape *scrapes; /* of this round */
+    unsigned n_scrapes;
 };
 
 struct conn {
@@ -51,6 +61,7 @@ struct conn {
     size_t body_bytes_max;
     struct page *page; /* AT_PAGE */
     uint64_t round;    /* the first that begins after the request, which must not see an earlier state */
+    unsigned scrape;   /* its place in page->scrapes, once that round has begun */
 
     struct hf_admin_answer answer;
     size_t written; /* of its body */
@@ -225,6 +236,43 @@ static void continue_response(struct conn *c)
 static void advance(struct conn *c);
 static void ask_loop(struct page *p);
 
+static bool is_metrics(const struct page *p)
+{
+    return p == &p->admin->pages[HF_HTTP_PAGE_METRICS];
+}
+
+static void copy_scrapes(struct page *p)
+{
+    p->scrapes = hf_calloc(p->admin->n_waiting, sizeof *p->scrapes);
+    HF_LIST_EACH (struct conn, c, &p->admin->conns, in_admin) {
+        const struct hf_admin_request *r = &c->request;
+        struct scrape *s;
+
+        if (c->state != AT_PAGE || c->page != p)
+            continue;
+        HF_ASSERT(c->round == p->round && p->n_scrapes < p->admin->n_waiting);
+        c->scrape = p->n_scrapes++;
+        s = &p->scrapes[c->scrape];
+        s->request.host = s->host = r->host != NULL ? hf_strdup(r->host) : NULL;
+        s->request.authorization = s->authorization = r->authorization != NULL ? hf_strdup(r->authorization) : NULL;
+        s->request.is_encrypted = r->is_encrypted;
+        s->request.is_forwarded = r->is_forwarded;
+        memcpy(s->request.address, r->address, sizeof r->address);
+    }
+}
+
+static void clear_page(struct page *p)
+{
+    for (unsigned i = 0; i < p->n_scrapes; i++) {
+        hf_free(p->scrapes[i].host);
+        hf_free(p->scrapes[i].authorization);
+    }
+    hf_free(p->scrapes);
+    p->scrapes = NULL;
+    p->n_scrapes = 0;
+    hf_buf_free(&p->answer.body);
+}
+
 static void on_page_made(void *arg)
 {
     struct page *p = arg;
@@ -233,13 +281,16 @@ static void on_page_made(void *arg)
     HF_LIST_EACH_SAFE (struct conn, c, &p->admin->conns, in_admin) {
         if (c->state == AT_PAGE && c->page == p && c->round <= p->round) {
             c->answer = (struct hf_admin_answer){.code = p->answer.code, .type = p->answer.type};
-            hf_buf_put(&c->answer.body, p->answer.body.data, p->answer.body.len);
+            if (is_metrics(p))
+                hf_http_page_scrape(hf_buf_slice(&p->answer.body), p->scrapes[c->scrape].access, &c->answer);
+            else
+                hf_buf_put(&c->answer.body, p->answer.body.data, p->answer.body.len);
             respond(c);
             advance(c);
         }
         is_wanted |= c->state == AT_PAGE && c->page == p;
     }
-    hf_buf_free(&p->answer.body);
+    clear_page(p);
     p->is_asked = false;
     if (is_wanted)
         ask_loop(p);
@@ -254,6 +305,8 @@ static void make_page(void *arg)
 
     hf_http_page_make((enum hf_http_page)(p - a->pages), a->config.stats, status, &p->answer);
     hf_free(status);
+    for (unsigned i = 0; i < p->n_scrapes && a->config.access != NULL; i++)
+        p->scrapes[i].access = a->config.access(a->config.data, &p->scrapes[i].request);
     hf_uv_call(a->env, on_page_made, p);
 }
 
@@ -263,6 +316,8 @@ static void ask_loop(struct page *p)
         return;
     p->is_asked = true;
     p->round++;
+    if (is_metrics(p))
+        copy_scrapes(p);
     hf_uv_call(p->admin->config.loop, make_page, p);
 }
 
@@ -549,7 +604,7 @@ static void free_admin(struct hf_admin *a)
         hf_uv_env_close(a->env);
     hf_tls_context_drop(a->door.context);
     for (size_t i = 0; i < HF_HTTP_PAGES; i++)
-        hf_buf_free(&a->pages[i].answer.body);
+        clear_page(&a->pages[i]);
     hf_free(a);
 }
 

@@ -63,6 +63,17 @@ void hf_admin_abort(struct hf_admin_request *r);
  * connection closes the one that has been idle longest. Half of it may wait for the node's loop. */
 #define HF_ADMIN_CONNECTIONS_MAX 64u
 
+/* What a request for /metrics receives. */
+enum hf_admin_access {
+    HF_ADMIN_NO_NAMES, /* the series that names.h leaves */
+    HF_ADMIN_NAMES,    /* all series */
+    /* The others are errors. */
+    HF_ADMIN_WRONG_LOGIN,
+    HF_ADMIN_DENIED,
+    HF_ADMIN_NEEDS_TLS,
+    HF_ADMIN_TOO_MANY_LOGINS
+};
+
 /* The pointers are borrowed. */
 struct hf_admin_config {
     const char *address;        /* "host:port" */
@@ -70,6 +81,9 @@ struct hf_admin_config {
     struct hf_env *loop;        /* of the node, from uv/uv_env.h */
     struct hf_stats *stats;
     struct hf_node_status *(*status)(void *data); /* called on `loop`; returns one allocated block */
+    /* Called on `loop`. The request has only its address, host, authorization, is_encrypted and is_forwarded.
+     * NULL: no request sees names. */
+    enum hf_admin_access (*access)(void *data, const struct hf_admin_request *r);
     void *data;
     const struct hf_admin_site *site; /* may be NULL */
 };

@@ -8,6 +8,7 @@
 #include "command/status.h"
 #include "entry/level.h"
 #include "http/http.h"
+#include "http/names.h"
 #include "local/route.h"
 
 #include <inttypes.h>
@@ -226,6 +227,37 @@ void hf_http_page_make(enum hf_http_page page, struct hf_stats *stats, const str
         HF_UNREACHABLE();
     }
     out->code = is_ok ? 200 : 503;
+}
+
+void hf_http_page_scrape(struct hf_slice metrics, enum hf_admin_access access, struct hf_admin_answer *out)
+{
+    static const struct hf_admin_header challenge[] = {{"WWW-Authenticate", "Basic realm=\"Holdfast\""}, {NULL, NULL}};
+
+    switch (access) {
+    case HF_ADMIN_NO_NAMES:
+        hf_http_omit_names(metrics, &out->body);
+        break;
+    case HF_ADMIN_NAMES:
+        hf_buf_put(&out->body, metrics.ptr, metrics.len);
+        break;
+    case HF_ADMIN_WRONG_LOGIN:
+        hf_http_page_text(out, 401, "the login is wrong: use Basic authentication, as a user that has a password");
+        out->headers = challenge;
+        return;
+    case HF_ADMIN_DENIED:
+        hf_http_page_text(out, 403, "the user must be outside tenants, and have the permission +hf.top|metrics");
+        return;
+    case HF_ADMIN_NEEDS_TLS:
+        hf_http_page_text(out, 403, "clients of this node must use TLS, and so must a login: set http-tls yes");
+        return;
+    case HF_ADMIN_TOO_MANY_LOGINS:
+        hf_http_page_text(out, 429, "too many failed logins from this address; wait a few seconds");
+        return;
+    }
+    hf_buf_printf(&out->body,
+                  "# HELP holdfast_metrics_restricted 1 if this response omits the series that need a login, else 0\n"
+                  "# TYPE holdfast_metrics_restricted gauge\nholdfast_metrics_restricted %d\n",
+                  access == HF_ADMIN_NO_NAMES);
 }
 
 /* ---- the routes --------------------------------------------------------------------------------------- */

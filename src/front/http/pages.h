@@ -31,5 +31,7 @@ void hf_http_page_text(struct hf_admin_answer *out, unsigned code, const char *l
 /* `out` must be zeroed. Loop thread. */
 void hf_http_page_make(enum hf_http_page page, struct hf_stats *stats, const struct hf_node_status *st,
                        struct hf_admin_answer *out);
+/* Completes `out`, which has the code and the type of the page /metrics, for one request. Any thread. */
+void hf_http_page_scrape(struct hf_slice metrics, enum hf_admin_access access, struct hf_admin_answer *out);
 
 #endif

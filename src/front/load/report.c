@@ -208,7 +208,7 @@ static void replace_keys_with_slots(struct ranking *r)
     r->n = n;
 }
 
-/* Drops the rows of tenants: /metrics needs no login, and must not reveal the names that they have chosen (R671). */
+/* Drops the rows of tenants: a monitoring system must not receive the names that they have chosen (R671). */
 static void keep_root(struct ranking *r)
 {
     uint32_t n = 0;

@@ -565,6 +565,11 @@ const struct hf_admin_site *hf_ui_site(const struct hf_ui *ui)
     return &ui->site;
 }
 
+struct hf_ui_guard *hf_ui_guard(struct hf_ui *ui)
+{
+    return &ui->guard;
+}
+
 void hf_ui_stop(struct hf_ui *ui)
 {
     if (ui == NULL || ui->is_stopped)

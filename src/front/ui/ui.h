@@ -24,6 +24,7 @@
 #include <stdint.h>
 
 struct hf_ui;
+struct hf_ui_guard;
 struct hf_net;
 struct hf_clients;
 
@@ -58,6 +59,8 @@ struct hf_ui_config {
 HF_MUST_CHECK int hf_ui_open(const struct hf_ui_config *config, struct hf_ui **out);
 /* For hf_admin_open; valid until hf_ui_close. */
 const struct hf_admin_site *hf_ui_site(const struct hf_ui *ui);
+/* For the other logins of the HTTP port; valid until hf_ui_close. */
+struct hf_ui_guard *hf_ui_guard(struct hf_ui *ui);
 /* Ends all sessions if the page is turned off. */
 void hf_ui_set_rules(struct hf_ui *ui, const struct hf_ui_rules *rules);
 /* Ends all sessions and answers all requests; later ones are refused at once. Idempotent. Accepts NULL. */

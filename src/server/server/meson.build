@@ -12,6 +12,7 @@ server_files = files(
   'memory.c',
   'peer_port.c',
   'ports.c',
+  'scrape.c',
   'settings.c',
   'shards.c',
   'stall.c',

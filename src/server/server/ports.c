@@ -3,6 +3,7 @@
 
 #include "base/address.h"
 #include "server/history.h"
+#include "server/scrape.h"
 #include "server/tenant_metrics.h"
 #include "uv/io.h"
 
@@ -162,6 +163,7 @@ static int open_http(struct hf_server *s, char *why, size_t why_size)
                                     .loop = s->env,
                                     .stats = s->stats,
                                     .status = status_for_http,
+                                    .access = hf_scrape_access,
                                     .data = s};
     struct hf_ui_config ui = {.env = s->env,
                               .net = s->net,

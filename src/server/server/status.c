@@ -65,6 +65,7 @@ static void check_admission(const struct hf_server *s, struct hf_node_status *st
     }
 }
 
+/* The HTTP port shows `problem` and `warning` without a login, so they must name no user, tenant or data. */
 struct hf_node_status *hf_server_status(void *data)
 {
     struct hf_server *s = data;
@@ -113,6 +114,8 @@ static const struct hf_node_status *lend_status(void *data)
 
     hf_free(s->last_status);
     s->last_status = hf_server_status(s);
+    if (!*s->last_status->warning && s->node != NULL) /* it names a user */
+        s->last_status->warning = hf_rights_warning(hf_replica_rights(s->node));
     return s->last_status;
 }
 

@@ -5,6 +5,7 @@
 #include "base/stats.h"
 #include "command/status.h"
 #include "http/admin.h"
+#include "http/names.h"
 #include "uv/uv_env.h"
 
 #include <arpa/inet.h>
@@ -440,6 +441,20 @@ START_TEST(test_a_taken_port_and_a_bad_address_are_named)
 }
 END_TEST
 
+START_TEST(test_series_with_an_unknown_label_are_omitted)
+{
+    static const char public[] =
+        "# TYPE a gauge\na 1\nb{cmd=\"x,y=}\",le=\"1\"} 2\nholdfast_shard_info{name=\"n\"} 1\n";
+    struct hf_buf all = {0}, rest = {0};
+
+    hf_buf_printf(&all, "c{later=\"x\"} 3\n%sd{cmd=\"}\",user=\"x\"} 4\ne{name=\"x\"} 5\nf{cmds=\"x\"} 6\n", public);
+    hf_http_omit_names(hf_buf_slice(&all), &rest);
+    ck_assert(hf_slice_eq(hf_buf_slice(&rest), hf_slice_str(public)));
+    hf_buf_free(&all);
+    hf_buf_free(&rest);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("admin");
@@ -463,6 +478,7 @@ int main(void)
     tcase_add_test(tc, test_a_burst_of_connections_displaces_no_request);
     tcase_add_test(tc, test_closing_answers_who_waits);
     tcase_add_test(tc, test_a_taken_port_and_a_bad_address_are_named);
+    tcase_add_test(tc, test_series_with_an_unknown_label_are_omitted);
     suite_add_tcase(suite, tc);
     runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
