@@ -66,7 +66,7 @@ struct hf_server {
     char **argv;
     bool is_stopping;
     bool is_restarting;     /* the process executes itself again after the stop */
-    bool begins_with_users; /* the ACL file or the configuration file defines users */
+    bool begins_with_users; /* no client is served without the users of the ACL or configuration file */
 };
 
 /* start.c. Both return 0 or an exit code, and log the reason for the latter. */

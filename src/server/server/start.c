@@ -107,6 +107,16 @@ static int read_users(struct hf_server *s, struct hf_buf *users, char *why, size
     return rc;
 }
 
+/* Users that leave `default` to requirepass, such as the one from holdfast setup, need not delay its clients. */
+static bool must_await_users(const struct hf_config *c, struct hf_slice users)
+{
+    struct hf_acl_user *u = hf_acl_default_among(users);
+    bool is_unchanged = hf_acl_user_is_on(u) && hf_acl_user_may_all(u) && !hf_acl_user_needs_password(u);
+
+    hf_acl_user_free(u);
+    return users.len != 0 && !(is_unchanged && *c->requirepass);
+}
+
 static struct hf_peer_probes script_probes(void)
 {
     struct hf_peer_probes probes = {0};
@@ -439,7 +449,7 @@ static int open_parts(struct hf_server *s, char *why, size_t why_size)
         rc = hf_certificates_open(s->env, &certificates, s->stats, &s->certificates, why, why_size);
     if (rc == 0)
         rc = open_node(s, hf_buf_slice(&first_users), why, why_size);
-    s->begins_with_users = first_users.len != 0;
+    s->begins_with_users = must_await_users(&s->config, hf_buf_slice(&first_users));
     hf_buf_free(&first_users);
     if (rc != 0)
         return rc;
