@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """holdfast setup: from the package to the first write on machines of their own, each in a network namespace with its
 own address. Run: HOLDFASTD=build/holdfastd tests/cluster/test_setup.py [part of a test's name ...] [--rewrite]"""
+import hashlib
 import json
 import os
 import pty
@@ -34,14 +35,14 @@ def prometheus_scrapes(shell, instances):
     """With the job as setup wrote it, but for its interval."""
     if shutil.which("prometheus") is None:
         raise Skip("no prometheus here")
-    shell.run("mkdir prometheus; cp holdfast-setup/ca.crt prometheus\n"
+    shell.run("mkdir prometheus; cp holdfast-setup/{ca.crt,prometheus-password} prometheus\n"
               "sed s/15s/1s/ holdfast-setup/prometheus.yml >prometheus/prometheus.yml\n"
               "prometheus --config.file=prometheus/prometheus.yml --storage.tsdb.path=prometheus "
               "--web.listen-address=127.0.0.1:9090 2>prometheus/log &")
 
     def scraped():
         answer = shell.run("promtool query instant -o json http://127.0.0.1:9090 "
-                           """'holdfast_ready{job="holdfast", cluster="main"}' 2>/dev/null""")
+                           """'holdfast_metrics_restricted{job="holdfast", cluster="main"} == 0' 2>/dev/null""")
         return sorted(row["metric"]["instance"] for row in json.loads(answer or "[]"))
     wait_for("Prometheus to scrape all nodes", lambda: scraped() == sorted(instances))
     shell.run("kill $!; wait $!")
@@ -173,6 +174,32 @@ def test_what_is_written():
         assert f.setup(*THREE, "--no-password", "--port", "7000", out="open")[0] == 0
         assert not re.search("requirepass|kafka", f.text("open", "node1", "holdfast.conf"))
         assert not os.path.exists(f.at("open", "password"))
+
+
+def test_the_user_of_prometheus():
+    def rules(out="s"):
+        assert stat.S_IMODE(os.stat(f.at(out, "prometheus-password")).st_mode) == 0o600
+        password, job = f.text(out, "prometheus-password").strip(), f.text(out, "prometheus.yml")
+        assert "username: holdfast-metrics\n" in job and password not in job and password != f.text(out, "password")
+        return ["on", f"#{hashlib.sha256(password.encode()).hexdigest()}", "+hf.top|metrics"]
+
+    def printed(*words, out="s"):
+        code, text, err = f.setup(*words, out=out)
+        assert code == 0, err
+        return [shlex.split(line) for line in re.findall("SETUSER holdfast-metrics reset (.*)", text)]
+
+    with folder() as f:
+        assert not printed(*THREE)
+        line = " ".join(["user holdfast-metrics", *rules()])
+        assert not printed("--add", NOBODY[4]) + printed("--replace", "node2") + printed("--processes", "2")
+        assert printed("--restore", "file:///archive") == [rules()]  # the backup has users of its own
+        assert all(line in f.lines(f"node{i}") for i in range(1, 5)) and line.endswith(" ".join(rules()))
+        assert printed(*THREE, "--set", "aclfile=/etc/holdfast/users", out="acl") == [rules("acl")]
+        assert "holdfast-metrics" not in f.text("acl", "node1", "holdfast.conf")
+        os.remove(f.at("acl", "prometheus-password"))  # as in the directory of an earlier release
+        assert not printed("--remove", "node3", out="acl") and "basic_auth" not in f.text("acl", "prometheus.yml")
+        assert printed("--add", NOBODY[4], out="acl") == [rules("acl")]
+        assert not printed(*THREE, "--no-password", out="open") and "basic_auth" not in f.text("open", "prometheus.yml")
 
 
 def test_processes_in_the_folders():

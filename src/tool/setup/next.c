@@ -167,6 +167,7 @@ static void put_installation(struct hf_buf *out, const struct hf_setup *s)
     hf_buf_printf(out, s->task == HF_SETUP_FORM ? "\nThen write:\n" : "\nThen check the cluster:\n");
     put_variables(out, s);
     hf_buf_printf(out, s->task == HF_SETUP_FORM ? "  holdfast cli SET greeting hello\n" : "  holdfast status\n");
+    hf_setup_print_scraper(s, out);
     if (s->processes != 0)
         put_rebalance(out, s);
     put_cluster_settings(out, s);

@@ -10,9 +10,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/random.h>
 #include <unistd.h>
 
 #define FILE_BYTES_MAX (1u << 20)
+#define RANDOM_BYTES   16            /* of a generated password */
 #define KEEPS_ID       "named-by-id" /* a last word, which earlier releases ignore */
 #define TWO_SITES      "#two-sites"  /* a line, which is a comment to them */
 #define BLANKS         " \t"
@@ -132,14 +134,14 @@ static bool take_line(struct hf_setup *s, char *line)
 }
 
 /* Only a missing file means that there is no password: any other failure would produce an open node. */
-static bool load_password(struct hf_setup *s)
+bool hf_setup_load_password(const struct hf_setup *s, const char *name, char out[HF_SETUP_PASSWORD_BYTES + 1])
 {
     char path[HF_SETUP_PATH_BYTES], why[256] = "";
     struct hf_buf text = {0};
     size_t n;
     int rc;
 
-    snprintf(path, sizeof path, "%s/password", s->dir);
+    snprintf(path, sizeof path, "%s/%s", s->dir, name);
     rc = hf_text_read(path, FILE_BYTES_MAX, &text, why, sizeof why);
     if (rc == HF_E_NOENT) {
         hf_buf_free(&text);
@@ -147,14 +149,24 @@ static bool load_password(struct hf_setup *s)
     }
     n = rc == 0 ? strcspn((const char *)text.data, "\n") : 0;
     if (n > 0 && n <= HF_SETUP_PASSWORD_BYTES)
-        snprintf(s->password, sizeof s->password, "%.*s", (int)n, (const char *)text.data);
+        snprintf(out, HF_SETUP_PASSWORD_BYTES + 1, "%.*s", (int)n, (const char *)text.data);
     else if (rc == 0)
         hf_tool_error("the first line of %s must be the password, of at most %d characters", path,
                       HF_SETUP_PASSWORD_BYTES);
     else
         hf_tool_error("cannot read %s: %s", path, why);
     hf_buf_free(&text);
-    return *s->password != 0;
+    return *out != 0;
+}
+
+bool hf_setup_make_password(char out[HF_SETUP_PASSWORD_BYTES + 1])
+{
+    uint8_t bytes[RANDOM_BYTES];
+
+    if (getrandom(bytes, sizeof bytes, 0) != (ssize_t)sizeof bytes)
+        return hf_tool_fail(false, "cannot get random bytes from the kernel");
+    hf_format_hex(out, bytes, sizeof bytes);
+    return true;
 }
 
 bool hf_setup_load(struct hf_setup *s)
@@ -176,5 +188,5 @@ bool hf_setup_load(struct hf_setup *s)
     hf_buf_free(&text);
     if (!ok || s->n == 0 || s->port == 0 || s->peer_port == 0 || s->http_port == 0)
         return hf_tool_fail(false, "%s is damaged, at line %u", path, lines.number);
-    return load_password(s);
+    return hf_setup_load_password(s, "password", s->password);
 }

@@ -21,19 +21,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define DIR_DEFAULT    "holdfast-setup"
-#define PORT           7379
-#define PEER_PORT      17379
-#define HTTP_PORT      8379
-#define PASSWORD_BYTES 16    /* random ones, of a password that is made here */
-#define RESERVE        "1gb" /* disk-reserve-for-keys of a new cluster */
-#define ARCHIVE_KEY    HF_SERVICE_CERTIFICATES "/archive.key"
-#define VOTERS         3u /* that holdfast rebalance gives a restored shard */
-#define SEPARATORS     ", \t\r\n"
+#define DIR_DEFAULT "holdfast-setup"
+#define PORT        7379
+#define PEER_PORT   17379
+#define HTTP_PORT   8379
+#define RESERVE     "1gb" /* disk-reserve-for-keys of a new cluster */
+#define ARCHIVE_KEY HF_SERVICE_CERTIFICATES "/archive.key"
+#define VOTERS      3u /* that holdfast rebalance gives a restored shard */
+#define SEPARATORS  ", \t\r\n"
 
 static void print_help(void)
 {
@@ -324,8 +322,6 @@ static bool change_machines(struct hf_setup *s, const struct call *c)
 
 static bool choose_password(struct hf_setup *s, const struct call *c)
 {
-    uint8_t bytes[PASSWORD_BYTES];
-
     if (c->is_open)
         return true;
     if (c->password) {
@@ -339,11 +335,7 @@ static bool choose_password(struct hf_setup *s, const struct call *c)
         snprintf(s->password, sizeof s->password, "%s", c->password);
         return true;
     }
-    if (getrandom(bytes, sizeof bytes, 0) != (ssize_t)sizeof bytes)
-        return hf_tool_fail(false, "cannot get random bytes from the kernel");
-    for (size_t i = 0; i < sizeof bytes; i++)
-        snprintf(s->password + 2 * i, 3, "%02x", bytes[i]);
-    return true;
+    return hf_setup_make_password(s->password);
 }
 
 /* ---- settings ---------------------------------------------------------------------------------------------- */
@@ -624,7 +616,7 @@ static int run(struct hf_setup *s, struct call *c)
     if (!change_machines(s, c) || (s->n_shards != 0 && !make_room_for_shards(s)) || !hf_setup_check_processes(s))
         return HF_TOOL_USAGE;
     hf_setup_find_former_machines(s);
-    if ((c->is_new && !choose_password(s, c)) ||
+    if ((c->is_new && !choose_password(s, c)) || !hf_setup_choose_scraper(s, c->is_new) ||
         !(s->task == HF_SETUP_PROCESSES ? hf_setup_write_processes(s) : hf_setup_write(s)))
         return HF_TOOL_FAILED;
     hf_setup_write_prometheus(s);
@@ -700,5 +692,6 @@ int hf_tool_setup(struct hf_tool *tool, int argc, char **argv)
     hf_setup_free_settings(&setup.cluster);
     hf_buf_free(&setup.warnings);
     explicit_bzero(setup.password, sizeof setup.password);
+    explicit_bzero(&setup.scraper, sizeof setup.scraper);
     return code;
 }

@@ -11,7 +11,7 @@
  *   newer.c       keeps that script from installing outdated certificates
  *   renew.c       new certificates, and a new authority, for the running cluster
  *   processes.c   machines that run several nodes
- *   prometheus.c  the scrape job
+ *   prometheus.c  the scrape job and its user
  *   next.c        the commands that the user runs next */
 #ifndef HF_SETUP_SETUP_H
 #define HF_SETUP_SETUP_H
@@ -32,6 +32,7 @@
 #define HF_SETUP_BACKUP_KEY     "backup.key"  /* next to it, if it is encrypted */
 #define HF_SETUP_FORMER         "former.conf" /* what was generated for the node that a machine had before */
 #define HF_SETUP_PROMETHEUS     "prometheus.yml"
+#define HF_SETUP_SCRAPER        "holdfast-metrics" /* the user of that job */
 #define HF_SETUP_LEARNER        "join-as-learner"
 #define HF_SETUP_MACHINES_MAX   128u /* with the setting processes; otherwise HF_MEMBERS_MAX */
 #define HF_SETUP_HOST_BYTES     253
@@ -100,6 +101,11 @@ struct hf_setup {
     struct hf_fence_options fence;
     uint32_t n_shards; /* of a backup of several, or 0. Shard k is restored on machine k % n */
     char restore_id[HF_RESTORE_ID_DIGITS + 1];
+    struct {
+        char password[HF_SETUP_PASSWORD_BYTES + 1]; /* "" = the job has no login */
+        bool is_new;                                /* DIR does not have it yet */
+        bool needs_command;                         /* no line in the settings will create the user */
+    } scraper;
 };
 
 /* Whether DIR has a cluster already. */
@@ -108,6 +114,11 @@ bool hf_setup_is_there(const struct hf_setup *s);
 bool hf_setup_load(struct hf_setup *s);
 /* Records the cluster for the next call. */
 bool hf_setup_save(const struct hf_setup *s, char *why, size_t why_size);
+/* Reads the password in a file of DIR; a missing file leaves `out` unchanged. Prints an error and returns false on
+ * failure. */
+bool hf_setup_load_password(const struct hf_setup *s, const char *name, char out[HF_SETUP_PASSWORD_BYTES + 1]);
+/* Makes a random one. Prints an error and returns false on failure. */
+bool hf_setup_make_password(char out[HF_SETUP_PASSWORD_BYTES + 1]);
 /* Atomically writes a file below DIR. */
 bool hf_setup_replace_file(const struct hf_setup *s, const char *name, mode_t mode, const struct hf_buf *text,
                            char *why, size_t why_size);
@@ -137,7 +148,12 @@ bool hf_setup_check_processes(const struct hf_setup *s);
 bool hf_setup_write_processes(struct hf_setup *s);
 /* Appends a sentence with the ports that a firewall must admit. */
 void hf_setup_print_ports(const struct hf_setup *s, struct hf_buf *out);
-/* Replaces DIR/prometheus.yml, or adds a warning. */
+/* Fills s->scraper if clients need a password, and gives a new cluster that user. Prints an error and returns false on
+ * failure. */
+bool hf_setup_choose_scraper(struct hf_setup *s, bool is_new);
+/* Appends the step that creates that user, if one is needed. */
+void hf_setup_print_scraper(const struct hf_setup *s, struct hf_buf *out);
+/* Replaces DIR/prometheus.yml and stores the password of its user, or adds a warning. */
 void hf_setup_write_prometheus(struct hf_setup *s);
 /* Appends the script that installs a node on this machine. */
 void hf_setup_print_install(const struct hf_setup *s, const struct hf_setup_machine *m, struct hf_buf *out);
