@@ -53,7 +53,7 @@ zones:
   whenUnsatisfiable: DoNotSchedule
 
 monitoring:
-  podMonitor: false # for the Prometheus Operator
+  podMonitor: false # for the Prometheus Operator, with a user whose password is in the secret NAME-metrics
   rules: false # the alerts, which cover all clusters, so enable them in one release
   dashboard: false # a ConfigMap for the sidecar of Grafana
   labels: {} # of these three, so that your Prometheus selects them

@@ -66,6 +66,7 @@ spec:
           command: ["/bin/sh", "-ec"]
           args:
             - |
+              : "${HOLDFAST_REQUIREPASS:?is empty; give the key password of the secret a value}"
               nodes=holdfast-nodes.$POD_NAMESPACE.svc:17379
               one=holdfast-0.$nodes two=holdfast-1.$nodes three=holdfast-2.$nodes
               host=$HOSTNAME.holdfast-shards.$POD_NAMESPACE.svc

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """What Helm renders from deploy/helm, without a cluster. test_helm.py installs it.
 Run: tests/cluster/test_chart.py [part of a test's name ...]"""
+import base64
 import json
 import pathlib
 import re
@@ -125,6 +126,26 @@ def test_monitoring_has_the_alerts_and_the_dashboard():
     endpoint, = monitor["spec"]["podMetricsEndpoints"]
     added = {it["targetLabel"]: it.get("replacement") for it in endpoint["relabelings"]}
     assert added["job"] == "holdfast" and added["cluster"].endswith("/holdfast"), added
+
+
+def test_prometheus_gets_a_password_that_only_a_secret_has():
+    assert ("Secret", "holdfast-metrics") not in objects(template({}))
+    p = template({"monitoring": {"podMonitor": True}})
+    made = objects(p)
+    data = made["Secret", "holdfast-metrics"]["data"]
+    password = base64.b64decode(data["password"]).decode()
+    assert len(password) == 32 and password not in p.stdout and p.stdout.count(data["password"]) == 1
+    references = {key: {"name": "holdfast-metrics", "key": key} for key in data}
+    assert made["PodMonitor", "holdfast"]["spec"]["podMetricsEndpoints"][0]["basicAuth"] == references
+    job, = made["Job", "holdfast-rollout"]["spec"]["template"]["spec"]["containers"]
+    assert [it["valueFrom"]["secretKeyRef"] for it in job["env"] if it["name"].startswith("METRICS_")] == [
+        references["username"], references["password"]]
+
+
+def test_a_pod_does_not_start_with_an_empty_password():
+    container, = objects(template({}))["StatefulSet", "holdfast"]["spec"]["template"]["spec"]["containers"]
+    p = run("env", "HOLDFAST_REQUIREPASS=", *container["command"], *container["args"])
+    assert p.returncode != 0 and "the key password of the secret" in p.stderr, p
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 """The chart in deploy/helm, which Helm installs in the Kubernetes of kubelet.py, with real nodes and jobs.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_helm.py [part of a test's name ...]"""
 import atexit
+import base64
 import contextlib
 import functools
 import json
@@ -246,11 +247,13 @@ def scrape(ns):
     """The metrics of each pod that the PodMonitor selects, fetched as it says."""
     spec = json.loads(ns.kubectl("get", "podmonitor", NAME, "-o", "json"))["spec"]
     (rule,), (endpoint,) = spec["selector"]["matchExpressions"], spec["podMetricsEndpoints"]
+    login = ":".join(base64.b64decode(ns.kubectl("get", "secret", it["name"], "-o", f"jsonpath={{.data.{it['key']}}}"))
+                     .decode() for it in map(endpoint["basicAuth"].get, ("username", "password")))
     selector = f"{rule['key']} in ({','.join(rule['values'])})"
     for pod in json.loads(ns.kubectl("get", "pods", "-l", selector, "-o", "json"))["items"]:
         port, = (p["containerPort"] for p in pod["spec"]["containers"][0]["ports"] if p["name"] == endpoint["port"])
         host = f"{endpoint['tlsConfig']['serverName']}:{port}"
-        yield ns.run("curl", "-sSf", "--cacert", "ca.crt", "--resolve", f"{host}:{pod['status']['podIP']}",
+        yield ns.run("curl", "-sSf", "-u", login, "--cacert", "ca.crt", "--resolve", f"{host}:{pod['status']['podIP']}",
                      f"{endpoint['scheme']}://{host}{endpoint['path']}")
 
 
@@ -283,9 +286,12 @@ def test_tls_zones_monitoring_and_shards():
         metrics = list(scrape(ns))
         assert ["\nholdfast_idle 1" in text for text in metrics] == [False] * 3 + [True] * 3
         assert all("\nholdfast_peer_links_plain 0" in text for text in metrics[:3])
+        assert all("\nholdfast_metrics_restricted 0" in text for text in metrics[:3])
+        secret = ns.kubectl("get", "secret", f"{NAME}-metrics", "-o", "jsonpath={.data}")
 
         ns.apply({**values, "shards": {"replicas": 0}})  # idle pods can go
         ns.wait_for_pods(3)
+        assert ns.kubectl("get", "secret", f"{NAME}-metrics", "-o", "jsonpath={.data}") == secret
         ns.apply(values)
         ns.holdfast("rebalance", "--shards", "2", "--force")
         ns.apply({**values, "shards": {"replicas": 0}}, fails=True)

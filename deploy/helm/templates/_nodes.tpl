@@ -87,6 +87,7 @@ spec:
           command: ["/bin/sh", "-ec"]
           args:
             - |
+              : "${HOLDFAST_REQUIREPASS:?is empty; give the key password of the secret a value}"
               nodes={{ $name }}-nodes.$POD_NAMESPACE.svc:17379
               one={{ $name }}-0.$nodes two={{ $name }}-1.$nodes three={{ $name }}-2.$nodes
               host=$HOSTNAME.{{ $service }}.$POD_NAMESPACE.svc

@@ -96,6 +96,12 @@ spec:
             {{- if and $.Values.tls.existingSecret (ne (include "holdfast.value" $.Values.tls.replication) "no") }}
             - {name: NODE_CERTIFICATE, value: /tls/tls.crt}
             {{- end }}
+            {{- if and (eq $step "rollout") $.Values.monitoring.podMonitor }}
+            - name: METRICS_USER
+              valueFrom: {secretKeyRef: {name: {{ $name }}-metrics, key: username}}
+            - name: METRICS_PASSWORD
+              valueFrom: {secretKeyRef: {name: {{ $name }}-metrics, key: password}}
+            {{- end }}
             {{- include "holdfast.toolEnv" $ | nindent 12 }}
           volumeMounts:
             - {name: hooks, mountPath: /hooks, readOnly: true}

@@ -1,5 +1,15 @@
 {{- $name := include "holdfast.name" . }}
 {{- if .Values.monitoring.podMonitor }}
+{{- $former := lookup "v1" "Secret" .Release.Namespace (print $name "-metrics") }}
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}-metrics
+type: kubernetes.io/basic-auth
+data: # the rollout job creates this user, which can only read the metrics
+  username: {{ b64enc "holdfast-metrics" }}
+  password: {{ dig "data" "password" "" $former | default (randAlphaNum 32 | b64enc) | quote }}
+---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
@@ -11,6 +21,9 @@ spec:
   podMetricsEndpoints:
     - port: http
       path: /metrics
+      basicAuth:
+        username: {name: {{ $name }}-metrics, key: username}
+        password: {name: {{ $name }}-metrics, key: password}
       {{- if include "holdfast.hasClientTls" . }}
       scheme: https
       tlsConfig:
