@@ -27,7 +27,7 @@ const char hf_tool_options_help[] =
     "                              otherwise the node in " HF_SERVICE_SETTINGS ", with its password and certificates\n"
     "      --server /PATH          the same for a node's Unix socket, which never uses TLS\n"
     "  -h HOST, -p PORT            the same for one node; either may be omitted\n"
-    "  -a, --password TEXT         password for AUTH (or HOLDFAST_PASSWORD, REDISCLI_AUTH)\n"
+    "  -a, --password TEXT         password for AUTH (or HOLDFAST_PASSWORD, REDISCLI_AUTH, HOLDFAST_REQUIREPASS)\n"
     "      --user NAME, --askpass  user name for AUTH (or HOLDFAST_USER); prompt for the password\n"
     "  -u redis://USER:PASSWORD@HOST:PORT   all of the above as a URI; rediss:// uses TLS\n"
     "      --tenant NAME           as an administrator, work in this tenant; for the subcommands that access data\n"
@@ -334,6 +334,8 @@ bool hf_tool_default_server(struct hf_tool *tool)
 
     if (tool->is_asking_password)
         tool->password = getpass("Password: ");
+    if (!tool->password && !tool->user) /* in a container, the server's variable is the only one */
+        tool->password = hf_reach_variable("HOLDFAST_REQUIREPASS");
     /* Without a login, the commands of a tenant's user would run as `default`, outside the tenant. */
     if (v.user && tool->user == v.user && strcmp(v.user, "default") != 0 && !(tool->password && *tool->password))
         return hf_tool_fail(false, "HOLDFAST_USER is set without a password; set HOLDFAST_PASSWORD, or use --askpass");
