@@ -1,4 +1,6 @@
-# Three nodes on one machine, to try things out: podman-compose -f deploy/compose.yaml up -d   (or docker compose)
+# Three nodes on one machine, to try things out. Clients log in as `default` with this password:
+#   export HOLDFAST_REQUIREPASS=PASSWORD
+#   podman-compose -f deploy/compose.yaml up -d   (or docker compose)
 #            from the host                from other containers
 #   Redis    127.0.0.1:7379 to 7381       node1:7379
 #   Kafka    127.0.0.1:9379 to 9381       node1:9092
@@ -19,7 +21,8 @@ x-node: &node
 x-settings: &settings
   HOLDFAST_PEERS: 1=node1:17379,2=node2:17379,3=node3:17379
   HOLDFAST_CLUSTER_ID: compose
-  HOLDFAST_PEER_AUTH: none # only these containers are on this network
+  HOLDFAST_REQUIREPASS: ${HOLDFAST_REQUIREPASS:?set it to the password that clients will use}
+  HOLDFAST_PEER_SECRET: compose-cluster-${HOLDFAST_REQUIREPASS} # applications on this network reach the peer ports too
   HOLDFAST_SQL_LISTEN: 0.0.0.0:8080
   HOLDFAST_KAFKA_LISTEN: 0.0.0.0:9092
   HOLDFAST_KAFKA_SECOND_LISTEN: 0.0.0.0:9093 # for the host; each node advertises its published port

@@ -52,10 +52,14 @@ class Host(Shell):
                         f"socat TCP-LISTEN:{outer},bind={host},fork,nodelay UNIX:{outer}.port 2>/dev/null &"
                         f"until [ -e {outer}.port ] && ss -Hltn | grep -q ':{outer} '; do sleep 0.01; done")
         for name, service in services.items():
-            words = [*(f"{variable}={value}" for variable, value in service["environment"].items()),
-                     *(f"{self.dir}/{name}" if word == "/data" else word for word in instruction("ENTRYPOINT")),
+            words = [*(f"{self.dir}/{name}" if word == "/data" else word for word in instruction("ENTRYPOINT")),
                      *service.get("command", instruction("CMD"))]
-            self.ok(f"${name} env {shlex.join(words)} >{name}.log 2>&1 &")
+            self.ok(f"{self.inside(name, service)} {shlex.join(words)} >{name}.log 2>&1 &")
+
+    @staticmethod
+    def inside(name, service):
+        """Begins a command in the container, which has only its own variables. Compose expands them like a shell."""
+        return f"${name} env -i PATH=\"$PATH\" " + " ".join(f'{k}="{v}"' for k, v in service["environment"].items())
 
     def wait_until_ready(self, http, redis):
         wait_for("/readyz", lambda: self.run(f"curl -so /dev/null -w %{{http_code}} 127.0.0.1:{http}/readyz") == "200",
@@ -80,7 +84,10 @@ class Host(Shell):
 
 def test_compose():
     with contextlib.closing(Host()) as host:
-        host.up(yaml.safe_load(read("deploy/compose.yaml"))["services"])
+        services = yaml.safe_load(read("deploy/compose.yaml"))["services"]
+        assert "HOLDFAST_REQUIREPASS: set it" in host.run(f"({host.inside('node1', services['node1'])} true)")
+        host.ok("export HOLDFAST_REQUIREPASS=root REDISCLI_AUTH=root")
+        host.up(services)
         for i in range(3):
             host.wait_until_ready(8379 + i, 7379 + i)
         wait_for("a stable leader", lambda: host.run("holdfast cli CONFIG SET election-timeout 15000") == "OK")
@@ -89,19 +96,36 @@ def test_compose():
             wait_for("the user", lambda: host.run(f"redis-cli -p {7379 + i} AUTH acme secret") == "OK")
             host.use(7379 + i, 10379 + i, 9379 + i)
         assert host.ok(f"$lan kcat -b node2:9092 {LOGIN} -C -t t9379 -c 1 -q") == "hello"
-        assert "leader" in host.run("$node1 holdfast status --server node1:7379")
+        assert "leader" in host.ok(f"{host.inside('node1', services['node1'])} holdfast status --server node1:7379")
+        assert "NOAUTH" in host.run("(unset REDISCLI_AUTH; redis-cli -p 7379 GET k)")
+        assert "holdfast_peer_port_open 0" in host.ok("curl -sS 127.0.0.1:8379/metrics")
 
 
 def test_one_container_with_mapped_ports():
     page = read("docs/use/testing.md")
     ports = [f"127.0.0.1:{outer}:{inner}" for outer, inner in enumerate((7379, 8080, 8379, 9092), 31001)]
     with contextlib.closing(Host()) as host:
-        host.up({"one": {"environment": dict(re.findall(r"(?m)^    (HOLDFAST_\w+)=(\S+)$", page)), "ports": ports}})
+        one = {"environment": dict(re.findall(r"(?m)^    (HOLDFAST_\w+)=(\S+)$", page)), "ports": ports}
+        host.ok(f"export REDISCLI_AUTH={one['environment']['HOLDFAST_REQUIREPASS']}")
+        host.up({"one": one})
         host.wait_until_ready(31003, 31001)
         host.ok("holdfast tenant create acme --password secret -p 31001")
         host.ok(f"$one {shlex.join(instruction('HEALTHCHECK'))}")
         assert host.ok("redis-cli -p 31001 CONFIG SET kafka-advertise 127.0.0.1:31004") == "OK"
         host.use(31001, 31002, 31004)
+
+
+def test_the_image_needs_one_variable():
+    one = {"environment": {"HOLDFAST_REQUIREPASS": "root"}, "ports": ["127.0.0.1:7379:7379", "127.0.0.1:8379:8379"]}
+    with contextlib.closing(Host()) as host:
+        host.up({"one": one})
+        host.ok("export REDISCLI_AUTH=root")
+        host.wait_until_ready(8379, 7379)
+        host.ok("redis-cli -e -p 7379 SET k v && unset REDISCLI_AUTH")
+        value = host.ok(f"{host.inside('one', one)} holdfast cli GET k")
+        assert value == "v", value
+        assert "NOAUTH" in host.run("redis-cli -p 7379 GET k")
+        host.ok(f"$one {shlex.join(instruction('HEALTHCHECK'))}")
 
 
 if __name__ == "__main__":
