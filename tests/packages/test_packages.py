@@ -30,6 +30,7 @@ peer-listen 10.0.0.{n}:17379
 http-listen 10.0.0.{n}:8379
 peers 1=10.0.0.1:17379,2=10.0.0.2:17379,3=10.0.0.3:17379
 peer-secret {secret}
+protected-mode no
 """
 # Python loads SQLite with dlopen, whereas the shell is linked with it. The extension has a hook for each case.
 ORDER = """
@@ -353,6 +354,27 @@ def test_upgrade_under_load(release):
         form(machines, release.install)
         print(f"     {time.monotonic() - began:.1f} s from the package to the first write on three machines")
         replace_under_load(machines, lambda m: release.install(m, release.version + "+1"))
+
+
+def test_an_upgrade_that_would_lock_out_clients(release):
+    """The former node continues to run until the settings are corrected, here by a variable of the service."""
+    def pid():
+        return m.run("systemctl show -P MainPID holdfast")
+
+    with release.machines(1) as (m,):
+        shutil.copy(release.last_release(), os.path.join(m.root, "srv/last.deb"))
+        m.run("printf 'listen 0.0.0.0:7379\\nadvertise 10.0.0.1:7379\\n' >/etc/holdfast.conf")
+        m.run("apt install -y /srv/last.deb")
+        m.wait_for_write("before")
+        former = pid()
+        status, output = m.try_run(f"apt install -y /srv/{release.version}/holdfast_*.deb")
+        assert status != 0 and "protected-mode" in output and "dpkg --configure holdfast" in output, output
+        assert pid() == former and m.call("GET", "before") == b"1"
+        m.run("cd /etc/systemd/system; mkdir holdfast.service.d; "
+              "printf '[Service]\\nEnvironment=HOLDFAST_PROTECTED_MODE=no\\n' >holdfast.service.d/open.conf; "
+              "dpkg --configure holdfast")
+        m.wait_for_write("after")
+        assert pid() != former and m.call("GET", "after") == b"1"
 
 
 def test_upgrade_from_the_last_release(release):
