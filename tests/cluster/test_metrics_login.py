@@ -119,6 +119,8 @@ def test_without_a_password_only_this_machine_sees_names():
         for elsewhere in {"X-Forwarded-For": "198.51.100.1"}, {"Host": "rebound.example"}:
             assert access(node, **elsewhere) == "no names" and access(node, READER, **elsewhere) == "names"
             assert access(node, ("open", "any"), **elsewhere) == access(node, ("default", "any"), **elsewhere) == 401
+        node.call("CONFIG", "SET", "protected-mode", "no")
+        assert access(node, **{"X-Forwarded-For": "198.51.100.1"}) == "names"
         node.call("ACL", "SETUSER", "default", "-@admin")
         assert access(node) == "no names" and node.call("ACL", "WHOAMI") == b"default"
 

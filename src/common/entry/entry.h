@@ -128,7 +128,7 @@ enum hf_level {
     HF_LEVEL_RELAY = 7,        /* events, subscribers, scripts and the use of sessions reach other shards */
     HF_LEVEL_TENANTS = 7,      /* tenants and their realms; more than 10,000 users */
     HF_LEVEL_PAGES = 7,        /* SQL.PAGES: programs that run SQLite themselves read and commit pages */
-    HF_LEVEL_AUTOMATIC = 7,    /* an upgraded cluster stays here, so that it can return, until it is finalized */
+    HF_LEVEL_AUTOMATIC = 7,    /* an upgrade rises to it without a command; later levels need `finalize` */
     HF_LEVEL_WORK = 8,         /* a request has a budget of work; corrected counts of work, and faster algorithms */
     HF_LEVEL_SHARES = 8,       /* tenants have shares of expiry and of the disk; offsets count towards their size */
     HF_LEVEL_MARKS = 8,        /* entries record the forwarded calls of their commands; fences */

@@ -2,6 +2,7 @@
 #include "client/lone.h"
 
 #include "base/assert.h"
+#include "base/mem.h"
 #include "command/status.h"
 
 #include <stdio.h>
@@ -47,6 +48,7 @@ enum hf_lone_verdict hf_lone_judge(struct hf_clients *clients, const struct hf_l
     hf_login_reset(&l);
     verdict = judge(&l, r);
     HF_ASSERT(client.tenant == NULL);
+    hf_free(l.unconfirmed_hash);
     hf_rights_release(l.user);
     return verdict;
 }

@@ -14,6 +14,7 @@
  *   file.c      ACL files
  *   passwords.c the passwords of `default` that come from settings
  *   revoke.c    their revocation in the state
+ *   merge.c     the changes of a node's configuration, applied to the users of the state
  *   list.c      lists of strings
  *   kafka_*.c   the rules of kafka.h, what their ACLs allow, and all permissions as ACLs */
 #ifndef HF_ACL_INTERNAL_H

@@ -56,11 +56,6 @@ void acl_update_is_limited(struct hf_rights_user *u)
     u->is_limited = (u->rates.requests | u->rates.bytes | shared->requests | shared->bytes) != 0;
 }
 
-static bool precedes(const struct hf_rights_user *a, const struct hf_rights_user *b)
-{
-    return hf_slice_cmp(hf_rights_name(a), hf_rights_name(b)) < 0;
-}
-
 /* Takes over `acl`. */
 static void give(struct hf_rights_user *u, struct hf_acl_user *acl, uint64_t era)
 {
@@ -288,17 +283,6 @@ uint64_t hf_rights_era(const struct hf_rights *r)
 bool hf_rights_has_users(const struct hf_rights *r)
 {
     return r->n_told != 0;
-}
-
-struct hf_slice hf_rights_find_passwordless(const struct hf_rights *r)
-{
-    const struct hf_rights_user *first = NULL;
-
-    for (const struct hf_rights_user *u = hf_table_first(&r->users); u; u = hf_table_next(&r->users, &u->link))
-        if (!hf_rights_is_default(u) && hf_acl_user_is_on(u->acl) && !hf_acl_user_needs_password(u->acl) &&
-            (first == NULL || precedes(u, first)))
-            first = u;
-    return first != NULL ? hf_rights_name(first) : hf_slice_str("");
 }
 
 void acl_listen(struct hf_rights *r, struct acl_listener listener)

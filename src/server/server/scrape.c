@@ -10,15 +10,6 @@
 
 #include <string.h>
 
-/* Stands for the client of a proxy, and for a web site that reaches this port by DNS rebinding. */
-#define ELSEWHERE "0.0.0.0:0"
-
-/* Protected mode applies to every peer that is not on loopback. */
-static bool is_protected_from(const struct hf_clients *clients, const char *peer_address)
-{
-    return clients != NULL && !hf_address_is_loopback(peer_address);
-}
-
 static bool has_port_for_certificates(const struct hf_config *c)
 {
     char tls[HF_CONFIG_LISTEN_BYTES];
@@ -29,14 +20,16 @@ static bool has_port_for_certificates(const struct hf_config *c)
             (*c->kafka_second_listen && c->kafka_second_tls) || (*c->sql_listen && c->sql_tls));
 }
 
-/* The HTTP port cannot request a certificate, so a password takes its place. */
+/* The HTTP port cannot request a certificate, so a password takes its place. The client of a proxy, and a web site that
+ * reaches this port by DNS rebinding, are not near. */
 static bool must_have_password(const struct hf_server *s, const struct hf_admin_request *r)
 {
     const struct hf_ui_guard *guard = hf_ui_guard(s->ui);
 
     return guard->rules.needs_certificate ||
            (!hf_ui_guard_is_near(guard, r) &&
-            (is_protected_from(s->clients, ELSEWHERE) || has_port_for_certificates(&s->config)));
+            (s->clients->config.is_protected || hf_clients_guard_root(s->clients) ||
+             has_port_for_certificates(&s->config)));
 }
 
 /* The login points into `text`. */
