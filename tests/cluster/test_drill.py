@@ -51,7 +51,8 @@ class Drill(Sites):
 
     def words(self, machine):
         words = {"--peer-listen 10.9.0.1:17379": f"--peer-listen 127.0.0.1:{machine.peer_port}",
-                 "10.9.0.1:7379": f"127.0.0.1:{machine.port}", "/srv/drill": machine.dir}
+                 "10.9.0.1:7379": f"127.0.0.1:{machine.port}", "/srv/drill": machine.dir,
+                 "--peer-secret-file drill-secret": ""}  # a copy gets the settings of production
         for i, (original, copy) in enumerate(zip(self.production.west, self.machines), 1):
             words[f"10.2.0.{i}:17379"] = f"127.0.0.1:{original.peer_port}"
             words.setdefault(f"10.9.0.{i}:7379", f"127.0.0.1:{copy.port}")

@@ -116,6 +116,7 @@ def test_addresses_of_all_kinds():
         assert tool("cli", "--server", f"two.test:{c.nodes[0].port}", "PING")[1] == "PONG\n"
         # Where one listens at all addresses, nobody else can connect: that is no member's address.
         late = c.add("late", start=False)
+        late.extra += ["--peer-auth", "none"]
         late.start("--peer-listen", f"*:{late.peer_port}")
         wait_for("a refusal", lambda: f"connect to (--peer-advertise), not 0.0.0.0:{late.peer_port}" in late.log_text())
         late.kill()

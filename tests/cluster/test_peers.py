@@ -14,7 +14,7 @@ import time
 
 import harness
 from certificates import certified, make_certificates, shown_by
-from harness import CLEAN, HOLDFASTD, Cluster, at, run_tests, tool, wait_for
+from harness import CLEAN, HOLDFASTD, Cluster, at, free_ports, run_tests, tool, wait_for
 from load import Load
 from relay import Relay
 
@@ -229,19 +229,28 @@ def test_local_cluster_with_certificates():
         run("wipe")
 
 
-def test_new_cluster_with_an_open_port_is_refused():
+def test_an_open_port_is_refused():
     c = Cluster(1)
     node = c.nodes[0]
     open_port = ["--peer-listen", f"0.0.0.0:{node.peer_port}", "--peer-advertise", f"127.0.0.1:{node.peer_port}"]
-    code, said = node.run(*open_port)
-    assert code == 78 and "--peer-secret-file FILE" in said and "--peer-auth none" in said, (code, said)
+
+    def assert_refused():
+        for check in [], ["--check"]:
+            code, said = node.run(*open_port, *check)
+            assert code == 78 and "--peer-secret-file FILE" in said and "--peer-auth none" in said, (code, said)
+
+    assert_refused()
+    node.join = f"127.0.0.1:{free_ports(1)}"
+    assert_refused()
+    node.join = None
     assert not os.path.exists(node.dir)
     for settings, warning in ((["--peer-secret", SECRET], ""), (["--peer-auth", "none"], "any host can join")):
         node.start(*open_port, *settings).wait_ready()
         assert warning in node.info()["raft_warning"] and bool(warning) == bool(node.info()["raft_warning"])
         assert node.counter("peer_port_open") == bool(warning)
         assert node.stop() == 0
-    node.start(*open_port).wait_ready()  # it is not new any more
+    assert_refused()  # now with a cluster in its directory
+    node.start(*open_port, "--peer-auth", "optional").wait_ready()
     node.wait_log("the peer port is open")
     assert "warning: node 1: any host can join as a node" in tool("status", *at(node))[1]
     c.__exit__(None, None, None)

@@ -25,10 +25,10 @@ def test_settings_of_a_node_are_derived():
              "listen": "*:7379", "advertise": "a.example:7000", "peer-listen": "*:17379", "http-listen": "[::1]:8379",
              "cluster-listen": "*:6379", "cluster-advertise": "a.example:6000", "sql-listen": "*:0",
              "kafka-listen": "*:9092", "sentinel-listen": "*:26379", "dir": "data", "topics-dir": "topics",
-             "unixsocket": "/run/h/socket", "log-file": "h.log", "audit-log": "stderr"}
+             "unixsocket": "/run/h/socket", "log-file": "h.log", "audit-log": "stderr", "peer-auth": "none"}
     args = [word for name, value in given.items() for word in (f"--{name}", value)]
     env = {"HOLDFAST_PROCESSES": "3", "HOLDFAST_IO_THREADS": "2"}
-    same = {"processes": "3", "io-threads": "2", "machine": "a"}
+    same = {"processes": "3", "io-threads": "2", "machine": "a", "peer-auth": "none"}
     assert check(*args, "--process", 0, env=env)[:2] == (0, {**given, **same, "id": "2"})
     assert check(*args, "--process", 2, env=env)[:2] == (0, {
         **same, "name": "a-2", "zone": "z", "join": "127.0.0.1:17379,10.0.0.1:17379,10.0.0.3:17379",

@@ -2,7 +2,6 @@
 #include "server/peer_port.h"
 
 #include "base/address.h"
-#include "datadir/identity.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -20,22 +19,16 @@ const char *hf_peer_port_warning(const struct hf_config *c)
     return "";
 }
 
-int hf_peer_port_check(const struct hf_config *c, struct hf_fs *fs, char *why, size_t why_size)
+int hf_peer_port_check(const struct hf_config *c, char *why, size_t why_size)
 {
-    struct hf_identity id;
-    int rc;
-
-    if (strcmp(c->peer_auth, "required") != 0 || *c->join || !*hf_peer_port_warning(c))
-        return 0;
-    /* The start itself reports a damaged or incomplete directory. */
-    rc = hf_identity_load(fs, c->dir, &id, why, why_size);
-    if (rc != HF_E_NOENT && (rc != 0 || id.is_formed || id.is_joining))
+    if (strcmp(c->peer_auth, "required") != 0 || !*hf_peer_port_warning(c))
         return 0;
     snprintf(why, why_size,
-             "other machines can reach %s (--peer-listen), so any of them could join this new cluster and read or "
-             "change its data. Give all nodes the same secret (--peer-secret-file FILE, generated with openssl rand "
-             "-hex 32) or certificates (--tls-replication yes). If only the cluster's nodes can reach that port, you "
-             "can start them with --peer-auth none",
+             "other machines can reach %s (--peer-listen), so any of them could join the cluster and read or change "
+             "its data. Give all nodes the same secret (--peer-secret-file FILE, generated with openssl rand -hex 32) "
+             "or certificates (--tls-replication yes). A running cluster also needs --peer-auth optional until all "
+             "nodes have them (docs/operate/tls.md). If only the cluster's nodes can reach that port, you can start "
+             "them with --peer-auth none",
              c->peer_listen);
     return HF_E_INVALID;
 }

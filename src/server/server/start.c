@@ -436,7 +436,7 @@ static int open_parts(struct hf_server *s, char *why, size_t why_size)
     if (rc == 0)
         rc = hf_offline_check_start(s->env, c->dir, c->peers, c->join, c->cluster_id, why, why_size);
     if (rc == 0)
-        rc = hf_peer_port_check(c, s->env->fs, why, why_size);
+        rc = hf_peer_port_check(c, why, why_size);
     if (rc == 0)
         rc = read_users(s, &first_users, why, why_size);
     if (rc == 0)
