@@ -8,6 +8,7 @@ server_files = files(
   'drain.c',
   'history.c',
   'idle.c',
+  'lockout.c',
   'main.c',
   'memory.c',
   'peer_port.c',
