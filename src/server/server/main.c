@@ -11,7 +11,9 @@
 #include "config/conceal.h"
 #include "datadir/ownership.h"
 #include "libcurl/libcurl.h"
+#include "server/lockout.h"
 #include "server/memory.h"
+#include "server/peer_port.h"
 #include "supervisor/supervisor.h"
 #include "uv/uv_env.h"
 
@@ -74,6 +76,8 @@ static int check_only(struct hf_server *s)
         rc = hf_config_load_settings(c, env->fs, why, sizeof why);
         if (rc == 0 && !(hf_certificates_check(env, &certificates, why, sizeof why) &&
                          check_archive_keys(c, why, sizeof why) && check_libcurl(c, why, sizeof why)))
+            rc = HF_E_INVALID;
+        if (rc == 0 && (hf_peer_port_check(c, why, sizeof why) < 0 || !hf_lockout_check(c, env->fs, why, sizeof why)))
             rc = HF_E_INVALID;
         hf_uv_env_close(env);
     }
