@@ -92,6 +92,32 @@ def test_tools_find_the_first_cluster_of_a_machine_through_any_node():
         sh.close()
 
 
+def test_the_password_reaches_only_servers_that_were_meant():
+    """Another server is on a neighbouring port, which is also the address that a remote member advertises."""
+    sh = Shell()
+    try:
+        sh.run("""ip address add 10.0.0.1/32 dev lo
+            node() { holdfastd --http-listen '' "$@" >>log 2>&1 & }
+            node --dir other --listen 127.0.0.1:7380 --requirepass other
+            for i in 1 2; do
+                node --id $i --dir $i --peers 1=127.0.0.1:17401,2=127.0.0.1:17402 --peer-listen 127.0.0.1:1740$i \
+                    --listen 10.0.0.1:740$i --advertise 127.0.0.1:7380 --requirepass secret
+            done
+            export HOLDFAST_PASSWORD=secret""")
+        wait_for("the other server", lambda: sh.run("holdfast cli -p 7380 -a other SET k v") == "OK")
+        wait_for("the cluster", lambda: sh.run("holdfast cli --server 10.0.0.1:7401 SET k v") == "OK")
+        wait_for("the members", lambda: sh.run("holdfast member list --server 10.0.0.1:7401").count(":7380") == 2)
+        assert "127.0.0.1:7380 responds, but requires a password" in sh.run("holdfast cli PING")
+        said = sh.run("""for i in 1 2; do for command in status 'member list' "backup --out $i.zst" \
+            'bench --all -n 1 -c 1 PING'; do holdfast $command --server 10.0.0.1:740$i; done; done; ls""")
+        assert "the password is not sent to 127.0.0.1:7380" in said and {"1.zst", "2.zst"} <= set(said.split()), said
+        assert "AUTH" not in sh.run("holdfast cli -p 7380 -a other ACL LOG")
+        sh.run("holdfast status --server 10.0.0.1:7401,127.0.0.1:7380")
+        assert "AUTH" in sh.run("holdfast cli -p 7380 -a other ACL LOG")
+    finally:
+        sh.close()
+
+
 def test_tools_take_the_options_of_redis_cli():
     with Cluster(1) as c:
         c.node(1).call("CONFIG", "SET", "requirepass", "p@ss word")

@@ -260,7 +260,7 @@ bool hf_tool_open_member(struct hf_tool *copy, const struct hf_tool *tool, const
     copy->is_default = false;
     copy->client = (struct hf_tool_client){
         .patience_ms = patience_ms, .is_pinned = true, .is_quiet = true, .checks_cluster = true};
-    return hf_tool_reconnect(copy);
+    return hf_tool_may_log_in(tool, address, copy->client.why, sizeof copy->client.why) && hf_tool_reconnect(copy);
 }
 
 /* A server sends nothing between requests, unless it closes the connection. */

@@ -109,6 +109,20 @@ static bool log_in(const struct hf_tool *tool, redisContext *link, const char *s
     return ok;
 }
 
+bool hf_tool_may_log_in(const struct hf_tool *tool, const char *server, char *why, size_t why_size)
+{
+    if (!tool->password || !*tool->password || tool->is_default || tool->n_servers == 0)
+        return true;
+    for (uint32_t i = 0; i < tool->n_servers; i++)
+        if (strcmp(tool->servers[i], server) == 0 || hf_reach_may_try(tool->servers[i], server))
+            return true;
+    snprintf(why, why_size,
+             "the password is not sent to %s, which a node on another machine advertises: correct that node's setting "
+             "advertise, or add the address to --server",
+             server);
+    return false;
+}
+
 redisContext *hf_tool_connect_root(const struct hf_tool *tool, const char *server, uint64_t timeout_ms, char *why,
                                    size_t why_size)
 {
@@ -118,6 +132,8 @@ redisContext *hf_tool_connect_root(const struct hf_tool *tool, const char *serve
     int port;
     redisContext *link;
 
+    if (!hf_tool_may_log_in(tool, server, why, why_size))
+        return NULL;
     if (is_unix) {
         link = connect_to_socket(server, limit, reason, sizeof reason);
     } else if (hf_reach_split_server(server, host, sizeof host, &port)) {

@@ -117,7 +117,7 @@ void hf_tool_use_local_node(struct hf_tool *tool)
     if (is_denied && errno != EACCES)
         return;
     if (is_denied || !load_settings(&config, why, sizeof why)) {
-        if (!hf_tool_is_default_in_use(tool))
+        if (!hf_tool_is_default_in_use(tool, 0))
             hf_tool_error("cannot look up the node of this machine: %s",
                           is_denied ? "no permission to read " HF_SERVICE_SETTINGS "; use sudo, or --server" : why);
         return;
@@ -133,7 +133,8 @@ void hf_tool_use_local_node(struct hf_tool *tool)
     if (hf_address_port(listen) <= 0)
         return;
     /* A command for a cluster of `holdfast dev` must never reach the service instead. */
-    if (!includes_default(plain) && !includes_default(secure) && hf_tool_is_default_in_use(tool)) {
+    if (!includes_default(plain) && !includes_default(secure) &&
+        hf_tool_is_default_in_use(tool, hf_address_port(listen))) {
         hf_tool_error("using the cluster at %s, not the node of %s at %s", HF_TOOL_SERVER_DEFAULT, HF_SERVICE_SETTINGS,
                       listen);
         return;

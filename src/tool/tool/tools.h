@@ -140,6 +140,9 @@ void hf_tool_use_local_node(struct hf_tool *tool);
 /* Whether credentials of the local node are in use. They may be sent only to that node and the members that it
  * reports. */
 bool hf_tool_has_local_credentials(const struct hf_tool *tool);
+/* Returns false, and fills `why`, if the password would reach a program on this machine that nobody has specified: the
+ * loopback address that a node on another machine advertises is not that node's. */
+bool hf_tool_may_log_in(const struct hf_tool *tool, const char *server, char *why, size_t why_size);
 /* Makes `server` the only server and drops the credentials of the local node. */
 void hf_tool_change_server(struct hf_tool *tool, const char *server);
 
@@ -155,8 +158,9 @@ bool hf_tool_connect_any(struct hf_tool *tool);
 /* For use when the default node does not answer: connects to another local node of the same cluster, stores its address
  * in tool->neighbour and reports it on stderr. Returns NULL if there is none. */
 redisContext *hf_tool_find_neighbour(struct hf_tool *tool);
-/* Whether a server listens at the default address, or a neighbour answers for it. Prints nothing. */
-bool hf_tool_is_default_in_use(const struct hf_tool *tool);
+/* Whether a server listens at the default address, or a neighbour answers for it. `service_port` is that of
+ * the node in HF_SERVICE_SETTINGS, or 0. Prints nothing. */
+bool hf_tool_is_default_in_use(const struct hf_tool *tool, int service_port);
 /* Describes why a command got no reply. */
 const char *hf_tool_trouble(const redisContext *link);
 /* Checks that the server responds. If it does not, hf_tool_trouble returns the reason. */
