@@ -273,7 +273,7 @@ def test_log_file_is_rotated():
         node.proc.send_signal(signal.SIGHUP)
         wait_for("a new log file", lambda: "reopened the log file" in text())
         assert node.stop() == 0
-        assert " stopped " in text()
+        assert " stopped " in text() and os.stat(log).st_mode & 0o007 == 0
         # Without a log file the signal changes nothing.
         node.start().wait_ready()
         node.proc.send_signal(signal.SIGHUP)

@@ -265,6 +265,7 @@ def test_nodes_outlive_the_terminal():
         os.close(terminal)  # the kernel sends SIGHUP to whom it controls
         os.waitpid(pid, 0)
         assert [d.process(n) for n in (1, 2, 3)] == ["running"] * 3
+        assert [os.stat(os.path.join(d.dir, name)).st_mode & 0o077 for name in ("", "node1")] == [0, 0]
         del d.env["HOLDFAST_REQUIREPASS"]
         code, out, err = d("status")
         assert code == 0 and "NOAUTH" in err and "HOLDFAST_PASSWORD" in err, (out, err)

@@ -28,10 +28,10 @@ static char *parent_of(const char *path)
     return dir;
 }
 
-static int write_and_sync(struct hf_fs *fs, const char *path, struct hf_slice bytes)
+static int write_and_sync(struct hf_fs *fs, const char *path, int flags, struct hf_slice bytes)
 {
     struct hf_file *f;
-    int rc = fs->open(fs, path, HF_FS_WRITE | HF_FS_CREATE, &f);
+    int rc = fs->open(fs, path, HF_FS_WRITE | HF_FS_CREATE | flags, &f);
 
     if (rc != 0)
         return rc;
@@ -45,11 +45,11 @@ static int write_and_sync(struct hf_fs *fs, const char *path, struct hf_slice by
     return rc;
 }
 
-int hf_fs_replace(struct hf_fs *fs, const char *path, struct hf_slice content)
+static int replace(struct hf_fs *fs, const char *path, int flags, struct hf_slice content)
 {
     char *tmp = hf_asprintf("%s.tmp", path);
     char *dir = parent_of(path);
-    int rc = write_and_sync(fs, tmp, content);
+    int rc = write_and_sync(fs, tmp, flags, content);
 
     if (rc == 0)
         rc = fs->rename(fs, tmp, path);
@@ -58,6 +58,16 @@ int hf_fs_replace(struct hf_fs *fs, const char *path, struct hf_slice content)
     hf_free(dir);
     hf_free(tmp);
     return rc;
+}
+
+int hf_fs_replace(struct hf_fs *fs, const char *path, struct hf_slice content)
+{
+    return replace(fs, path, 0, content);
+}
+
+int hf_fs_replace_private(struct hf_fs *fs, const char *path, struct hf_slice content)
+{
+    return replace(fs, path, HF_FS_PRIVATE, content);
 }
 
 int hf_fs_read_all(struct hf_fs *fs, const char *path, size_t n_max, struct hf_buf *out)

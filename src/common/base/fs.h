@@ -16,10 +16,11 @@
 struct hf_file; /* opaque */
 
 enum hf_fs_flags {
-    HF_FS_READ = 0,        /* read only */
-    HF_FS_WRITE = 1 << 0,  /* read and write */
-    HF_FS_CREATE = 1 << 1, /* create if missing */
-    HF_FS_EXCL = 1 << 2,   /* with CREATE: HF_E_EXISTS if the file exists */
+    HF_FS_READ = 0,         /* read only */
+    HF_FS_WRITE = 1 << 0,   /* read and write */
+    HF_FS_CREATE = 1 << 1,  /* create if missing */
+    HF_FS_EXCL = 1 << 2,    /* with CREATE: HF_E_EXISTS if the file exists */
+    HF_FS_PRIVATE = 1 << 3, /* with CREATE: only the owner may read a new file */
 };
 
 struct hf_fs {
@@ -62,6 +63,8 @@ struct hf_fs {
 
 /* Replaces a small file atomically: writes `path`.tmp, syncs it, renames it and syncs the directory. */
 HF_MUST_CHECK int hf_fs_replace(struct hf_fs *fs, const char *path, struct hf_slice content);
+/* The same for a file that only its owner may read. */
+HF_MUST_CHECK int hf_fs_replace_private(struct hf_fs *fs, const char *path, struct hf_slice content);
 /* Appends a whole file to out. */
 HF_MUST_CHECK int hf_fs_read_all(struct hf_fs *fs, const char *path, size_t n_max, struct hf_buf *out);
 /* Like hf_fs_replace, but appends a CRC-32C trailer that hf_fs_read_small verifies. */

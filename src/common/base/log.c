@@ -47,7 +47,7 @@ static struct {
 static size_t tell(char *out, const struct hf_sink_told *told);
 static char room[2][HF_SINK_QUEUE_BYTES];
 static struct hf_sink sink = {
-    .thread_name = "hf-log", .room = room, .mode = 0644, .tell = tell, .lock = PTHREAD_MUTEX_INITIALIZER};
+    .thread_name = "hf-log", .room = room, .mode = 0640, .tell = tell, .lock = PTHREAD_MUTEX_INITIALIZER};
 
 bool hf_log_open(const char *path, enum hf_log_level min, bool json, const char *prefix)
 {

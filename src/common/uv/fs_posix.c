@@ -41,7 +41,7 @@ static int posix_open(struct hf_fs *fs, const char *path, int flags, struct hf_f
         mode |= O_CREAT;
     if (flags & HF_FS_EXCL)
         mode |= O_EXCL;
-    fd = hf_open(path, mode, FILE_MODE);
+    fd = hf_open(path, mode, flags & HF_FS_PRIVATE ? PRIVATE_MODE : FILE_MODE);
     if (fd < 0)
         return last_error();
     *out = hf_malloc(sizeof(**out));

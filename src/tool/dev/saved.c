@@ -86,11 +86,13 @@ bool hf_dev_make_dir(const struct hf_dev *d, const char *path)
     bool ok = true;
 
     for (char *p = copy + 1; ok; p++) {
+        bool is_last = p[strspn(p, "/")] == 0;
+
         if (*p != '/' && *p != 0)
             continue;
         *p = 0;
-        ok = mkdir(copy, 0777) == 0 || errno == EEXIST;
-        if (strlen(copy) == strlen(path))
+        ok = mkdir(copy, is_last ? 0700 : 0777) == 0 || errno == EEXIST; /* it has the data and the logs */
+        if (is_last)
             break;
         *p = '/';
     }

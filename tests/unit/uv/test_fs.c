@@ -40,6 +40,18 @@ static void tear_down(void)
     ck_assert_int_eq(rmdir(dir), 0);
 }
 
+START_TEST(test_private_file_is_for_its_owner)
+{
+    struct stat st;
+
+    ck_assert_int_eq(hf_fs_replace(&fs, in_dir("a"), hf_slice_str("old")), 0);
+    ck_assert_int_eq(hf_fs_replace_private(&fs, in_dir("a"), hf_slice_str("secret")), 0);
+    ck_assert_int_eq(stat(in_dir("a"), &st), 0);
+    ck_assert_int_eq(st.st_mode & 0777, 0600);
+    ck_assert_int_eq(st.st_size, 6);
+}
+END_TEST
+
 START_TEST(test_write_read_truncate)
 {
     struct hf_file *f;
@@ -226,6 +238,7 @@ TCase *fs_case(void)
 
     tcase_add_checked_fixture(tc, set_up, tear_down);
     tcase_add_test(tc, test_write_read_truncate);
+    tcase_add_test(tc, test_private_file_is_for_its_owner);
     tcase_add_test(tc, test_allocate_reserves_blocks);
     tcase_add_test(tc, test_lock_excludes_others);
     tcase_add_test(tc, test_directories);
