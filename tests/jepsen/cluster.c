@@ -146,7 +146,7 @@ void hj_node_wrong_text(const struct hj_node *node, char *text, size_t size)
     snprintf(text, size, "wrong-on-%u-%u.", node->number, node->starts);
 }
 
-#define VARIABLES_MAX 12u /* that the harness sets for a node */
+#define VARIABLES_MAX 13u /* that the harness sets for a node */
 
 /* Puts NAME=VALUE, which it takes over, in the place of an inherited variable or at the end. */
 static void set_variable(char **env, char *variable)
@@ -202,6 +202,8 @@ static char **make_environment(const struct hj_cluster *c, const struct hj_node 
         set_variable(env, hf_asprintf("HOLDFAST_WRONG_APPLY=%s", text));
     if (!getenv("HOLDFAST_PEER_SECRET")) /* the nodes listen on more than loopback */
         set_variable(env, hf_strdup("HOLDFAST_PEER_SECRET=known to the nodes of this run"));
+    if (!getenv("HOLDFAST_PROTECTED_MODE")) /* not an option, which earlier releases would refuse */
+        set_variable(env, hf_strdup("HOLDFAST_PROTECTED_MODE=no"));
     if (c->o->shards)
         set_variable(env, hf_asprintf("HOLDFAST_HOLD_DIR=%s", c->dir));
     if (io_threads && *io_threads)

@@ -8,12 +8,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define KEY_METADATA         3
-#define KEY_FIND_COORDINATOR 10
-#define KEY_API_VERSIONS     18
-#define RESPONSE_BYTES_MAX   (64 << 20)
-#define ROUTES_MAX           32u
-#define UNROUTED_ONE_IN      10u
+#define KEY_METADATA          3
+#define KEY_FIND_COORDINATOR  10
+#define KEY_SASL_HANDSHAKE    17
+#define KEY_API_VERSIONS      18
+#define KEY_SASL_AUTHENTICATE 36
+#define RESPONSE_BYTES_MAX    (64 << 20)
+#define ROUTES_MAX            32u
+#define UNROUTED_ONE_IN       10u
 
 /* In place of a partition. */
 enum { GROUP = -1, TRANSACTION = -2 };
@@ -114,6 +116,29 @@ static struct hj_kafka *state_of(struct hj_client *c)
     return c->kafka;
 }
 
+static bool succeeds(struct hj_kafka *k, int fd)
+{
+    struct hf_reader in;
+
+    return exchange(k, fd, &in) && hj_kafka_number(&in, 2) == 0;
+}
+
+static bool log_in(struct hj_kafka *k, int fd, const char *password)
+{
+    static const char user[] = "\0default"; /* with its final zero, the beginning of a token of PLAIN */
+
+    begin_request(k, KEY_SASL_HANDSHAKE, 1);
+    put_number(&k->bytes, (int64_t)strlen("PLAIN"), 2);
+    hf_buf_printf(&k->bytes, "PLAIN");
+    if (!succeeds(k, fd))
+        return false;
+    begin_request(k, KEY_SASL_AUTHENTICATE, 0);
+    put_number(&k->bytes, (int64_t)(sizeof user + strlen(password)), 4);
+    hf_buf_put(&k->bytes, user, sizeof user);
+    hf_buf_printf(&k->bytes, "%s", password);
+    return succeeds(k, fd);
+}
+
 /* Begins with ApiVersions, as all real clients do. */
 static bool open_connection(struct hj_client *c, unsigned index)
 {
@@ -128,7 +153,8 @@ static bool open_connection(struct hj_client *c, unsigned index)
     return fd >= 0 && inet_pton(AF_INET, node->host, &at.sin_addr) == 1 &&
            setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout) == 0 &&
            setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) == 0 &&
-           connect(fd, (struct sockaddr *)&at, sizeof at) == 0 && exchange(c->kafka, fd, &in);
+           connect(fd, (struct sockaddr *)&at, sizeof at) == 0 && exchange(c->kafka, fd, &in) &&
+           (!c->cluster->o->password || log_in(c->kafka, fd, c->cluster->o->password));
 }
 
 static void put_fields(struct hf_buf *out, const char *layout, va_list args)

@@ -289,6 +289,16 @@ static int check_options(struct hj_options *o)
     return -1;
 }
 
+/* A cluster with tenants refuses the user default without a password. The nodes and the tool inherit the variables. */
+static void choose_password(struct hj_options *o)
+{
+    if (o->password || !(o->workloads >> HJ_W_TENANTS & 1))
+        return;
+    o->password = "jepsen";
+    setenv("HOLDFAST_REQUIREPASS", o->password, 1);
+    setenv("HOLDFAST_PASSWORD", o->password, 1);
+}
+
 /* -1: go on; else the exit code. */
 static int parse_options(int argc, char **argv, struct hj_options *o)
 {
@@ -455,6 +465,7 @@ int main(int argc, char **argv)
     code = parse_options(argc, argv, &o);
     if (code >= 0)
         return code;
+    choose_password(&o);
     if (o.cluster)
         snprintf(o.tag, sizeof o.tag, "-%" PRIx64, (uint64_t)time(NULL));
     o.server = server = locate(o.server, ".", "holdfastd");

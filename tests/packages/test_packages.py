@@ -327,6 +327,9 @@ def form(machines, install):
     for m in machines:
         with open(os.path.join(m.root, "etc/holdfast.conf"), "w", encoding="ascii") as f:
             f.write(SETTINGS.format(n=m.number, secret="0123456789abcdef" * 2))
+        # The clients have no password. The last release ignores the variable, but would refuse the setting.
+        m.run("mkdir -p /etc/systemd/system/holdfast.service.d && cd /etc/systemd/system/holdfast.service.d && "
+              "printf '[Service]\\nEnvironment=HOLDFAST_PROTECTED_MODE=no\\n' >open.conf")
         install(m)
     wait_for("the first write", lambda: machines[0].call("SET", "a", "b") == "OK")
 
