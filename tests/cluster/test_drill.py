@@ -227,6 +227,20 @@ def test_one_mistake_does_not_reach_production():
     mistakes(None)
 
 
+def test_a_copy_has_the_password_of_production():
+    with Cluster(1, ["--requirepass", "production"], room=2) as c:
+        learner = c.add("west1", ["--join-as-learner", "yes"]).wait_ready()
+        learner.stop()
+        c.extra = []
+        copy = Node(c, 3, "west1", learner.join)
+        copy_directory(learner.dir, copy.dir)
+        c.former.append(copy)
+        copy.start("--drill", f"127.0.0.1:{learner.peer_port}=127.0.0.1:{copy.peer_port}")
+        conn = wait_for("the client port", copy.conn)
+        assert error_of(conn, "HF.BACKUP", "START", "STALE").startswith("NOAUTH")
+        assert conn.call("AUTH", "production") == "OK"
+
+
 def test_release_0_5_0_refuses_a_drill():
     mistakes(old_server(7))
 

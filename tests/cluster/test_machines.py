@@ -195,15 +195,36 @@ def test_local_credentials_stay_with_the_local_node():
         assert "WRONGPASS" in you.attempt(A, "holdfast cli -a wrong PING")
         assert "does not use TLS" in you.attempt(A, "holdfast cli --tls PING")
         you.on(A, "holdfast cli CONFIG SET requirepass changed")
-        assert you.on(A, "holdfast cli GET greeting") == "hello"
-        answer = you.attempt(A, "mv /var/lib/holdfast/settings .; holdfast cli PING; mv settings /var/lib/holdfast")
+        answer = you.attempt(A, "holdfast cli PING")
         assert "refuses the password of /etc/holdfast.conf" in answer and "NOAUTH" in answer, answer
+        you.on(A, "sed -i 's/^requirepass .*/requirepass changed/' /etc/holdfast.conf")
+        assert you.on(A, "holdfast cli GET greeting") == "hello"
 
         # Commands for a cluster on the default ports go there, also while its first node is down.
         you.on(A, "holdfast dev up\nholdfast cli SET greeting trial\nholdfast dev kill 1")
         wait_for("a neighbour", lambda: you.attempt(A, "holdfast cli GET greeting").endswith("\ntrial"))
         you.on(A, "holdfast dev wipe")
         assert you.on(A, "holdfast cli GET greeting") == "hello"
+
+
+def test_install_revives_no_password_and_a_restore_installs_its_own():
+    def valid():
+        return [p for p in ("first", "second") if you.attempt(A, f"holdfast cli -a {p} GET greeting") == "hello"]
+
+    with machines(A) as shell:
+        you = Operator(shell)
+        install = pasted(you.setup(f"holdfast setup {A} --password first")).splitlines()[0]
+        you.on(A, "holdfast cli CONFIG SET requirepass second")
+        you.run(install)
+        assert wait_for("a login", valid) == ["second"]
+        you.on(A, "sed -i 's/^requirepass .*/requirepass second/' /etc/holdfast.conf")
+        you.run(install)
+        assert wait_for("a login", valid) == ["second"] and you.on(A, "holdfast cli GET greeting") == "hello"
+
+        you.back_up_by_cron(A)
+        you.setup(blocks("disasters.md", "Restore on the machines")[0])
+        assert wait_for("a login", valid) == ["first"]
+        you.wait_for_voters(A)
 
 
 def test_a_forgotten_tls_option_is_reported():

@@ -10,7 +10,7 @@ import shutil
 import tempfile
 import urllib.request
 
-from harness import HOLDFASTD, PATIENCE, Cluster, at, run_tests, wait_for
+from harness import HOLDFASTD, PATIENCE, Cluster, Node, at, run_tests, wait_for
 from operations import SMALL, cut_journals
 from passwords import OLD, accepts, digest, is_open, restart, shown, valid
 from releases import old_server
@@ -117,6 +117,18 @@ def test_the_configured_password_guards_a_node_until_it_has_the_state():
         conn = wait_for("the client port", node.start().conn)
         assert outcome(conn, "INFO").startswith("NOAUTH") and conn.call("AUTH", "old") == "OK"
         assert outcome(node.conn(), "AUTH", "other") != "OK"
+
+
+def test_the_first_write_waits_until_a_new_cluster_has_stored_its_password():
+    with Cluster(0, extra=OLD, room=3) as c:
+        c.peers = ",".join(f"{i + 1}=127.0.0.1:{c.base + 10000 + i}" for i in range(3))
+        c.nodes = [Node(c, i) for i in (1, 2, 3)]
+        conns = [wait_for("a login", lambda: connect_as(node, "old")) for node in [n.start() for n in c.nodes[:2]]]
+        c.nodes[2].start()
+        wait_for("a leader", lambda: b"raft_leader_id:0" not in conns[0].call("INFO", "raft"), every=0.001)
+        for conn in conns:
+            conn.send("INCR", "n")
+        assert {conn.read() for conn in conns} == {1, 2}
 
 
 def test_a_login_without_a_leader_ends_if_the_password_was_replaced():

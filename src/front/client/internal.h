@@ -39,6 +39,8 @@ void client_move(struct hf_login *l, enum hf_login_place place);
  * true after choosing a query, or else leaves the verdict in is_in_doubt. */
 bool client_ask(struct hf_login *l, enum hf_login_query query);
 bool client_must_confirm(struct hf_login *l);
+/* After a news query: reports whether the node has a leader, and has had that leader's entries a moment ago. */
+bool client_is_confirmation_near(struct hf_login *l);
 
 /* protect.c. Returns the error if this connection may not be this user without a password, else NULL. */
 const char *client_protection(const struct hf_login *l, const struct hf_rights_user *user);

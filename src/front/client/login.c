@@ -305,13 +305,6 @@ static bool needs_confirmation(const struct hf_login *l, const struct hf_command
            clients->node->status(clients->node->data)->applied_index == 0;
 }
 
-static bool is_confirmation_near(const struct hf_clients *clients)
-{
-    const struct hf_node_status *status = clients->node->status(clients->node->data);
-
-    return status->leader_id != 0 && status->applied_index >= clients->news_index;
-}
-
 static bool is_login(const struct hf_command *command, const struct hf_args *args)
 {
     struct hf_slice name, password;
@@ -387,7 +380,7 @@ bool hf_login_must_wait(struct hf_login *l, const struct hf_command *command, co
         /* Waits as long for a leader as any command does, and then for the confirmation, which follows at once.
          * After one wait in vain, the rest of a pipeline is refused without another. */
         (void)client_ask(l, HF_QUERY_NEWS);
-        return !knows_all || is_confirmation_near(clients);
+        return !knows_all || client_is_confirmation_near(l);
     }
     if (l->user == NULL || (!knows_all && !l->is_certificate_open && !depends_on_news(l, command, args)))
         return false;

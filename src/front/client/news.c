@@ -102,6 +102,16 @@ static bool await_entry(struct hf_login *l)
     return now_ms(l) < l->news.deadline_ms && client_ask(l, HF_QUERY_WAIT);
 }
 
+/* A node that is merely busy lags for a moment, for example while a new cluster stores its first password. */
+bool client_is_confirmation_near(struct hf_login *l)
+{
+    const struct hf_node_status *status = l->clients->node->status(l->clients->node->data);
+
+    if (status->applied_index >= l->clients->news_index)
+        l->news.deadline_ms = now_ms(l) + NEWS_WAIT_MS;
+    return status->leader_id != 0 && now_ms(l) < l->news.deadline_ms;
+}
+
 bool client_must_confirm(struct hf_login *l)
 {
     const struct hf_clients *clients = l->clients;

@@ -48,6 +48,7 @@ static void on_answer(void *data, const struct hf_dispatch_req *req, struct hf_s
     /* If the leader's release lacks the command, its cluster cannot have the setting. */
     if (error.len != 0 ? req->outcome == HF_OUTCOME_UNSUPPORTED : take_answer(o, &in)) {
         o->is_awaited_known = true;
+        o->awaited_ms = o->env->boot_ms(o->env);
         hf_operate_password_look(o);
         hf_operate_configured_look(o);
         hf_operate_users_ready(o);

@@ -25,6 +25,7 @@
 #define TRY_AGAIN_MS   200u
 #define REFUSED_MS     1000u
 #define LINK_WAIT_MS   1000u /* for shard 0, after a start */
+#define LEVEL_WAIT_MS  5000u
 
 #define WARNING_PASSWORD                                                                                               \
     "the requirepass in this node's configuration is not a password of the cluster, because the cluster has replaced " \
@@ -333,6 +334,9 @@ bool hf_operate_configured_is_pending(const struct hf_operator *o)
     const struct configured *c = &o->configured;
 
     if (c->path == NULL || c->is_settled || hf_operate_has_node_passwords(o))
+        return false;
+    /* A new cluster gets its level only when all founders have answered. Meanwhile the password guards this node. */
+    if (!hf_operate_has_one_password(o) && *c->hash && o->env->boot_ms(o->env) >= o->awaited_ms + LEVEL_WAIT_MS)
         return false;
     if (c->users.len != 0 && !hf_rights_has_users(o->config.rights))
         return true;

@@ -112,6 +112,7 @@ struct hf_operator {
 
     struct hf_timer awaited_timer;
     bool is_awaited_known;  /* the leader has reported its value */
+    uint64_t awaited_ms;    /* when it did */
     uint64_t awaited_index; /* the index of that reply, while this node's state lacks it; else 0 */
     uint64_t leader_index;  /* the index of that reply; 0 = none yet */
 

@@ -122,7 +122,7 @@ static void write_file(struct hf_job *job)
 {
     struct file_call *c = job->data;
 
-    c->rc = hf_fs_replace(c->o->env->fs, c->o->aclfile, hf_buf_slice(&c->text));
+    c->rc = hf_fs_replace_private(c->o->env->fs, c->o->aclfile, hf_buf_slice(&c->text));
     c->is_parsed = c->rc == 0 && hf_acl_file_read(hf_buf_slice(&c->text), &c->users, &c->error);
 }
 
@@ -236,10 +236,11 @@ static void on_imported(void *data, const struct hf_dispatch_req *req, struct hf
     o->env->timer_start(o->env, &o->first_users_timer, is_refused ? LEVEL_LOOK_MS : TRY_AGAIN_MS);
 }
 
-/* A restart does not undo the commands that have changed users, which it would in Redis. */
+/* While an upgrade is held, a start does not apply the file. */
 static void compare_with_file(struct hf_operator *o)
 {
-    if (o->first_users.len != 0 && hf_rights_differ(o->config.rights, hf_buf_slice(&o->first_users)))
+    if (o->first_users.len != 0 && hf_operate_has_node_passwords(o) &&
+        hf_rights_differ(o->config.rights, hf_buf_slice(&o->first_users)))
         HF_LOG_WARN("operate",
                     "the users of this file differ from those of the cluster, which remain in effect: see ACL LOAD "
                     "and ACL SAVE",

@@ -91,7 +91,7 @@ static bool log_in(const struct hf_tool *tool, redisContext *link, const char *s
     if (reply->type != REDIS_REPLY_ERROR) {
         ok = true;
     } else if (has_error(reply, HF_REACH_NO_PASSWORD)) {
-        /* A password is introduced node by node, so a node without one is accepted, as in redis-cli. */
+        /* Clients get a password before their cluster does, so this is accepted, as in redis-cli. */
         warn_of_password(server, "has no password yet");
         ok = true;
     } else if (tool->local.has_password && has_error(reply, "WRONGPASS")) {

@@ -27,6 +27,13 @@ bool hf_acl_user_takes(const struct hf_acl_user *u, struct hf_slice password)
     HF_UNREACHABLE();
 }
 
+void hf_acl_hash(struct hf_slice password, char out[HF_ACL_HASH_CHARS + 1])
+{
+    (void)password;
+    *out = 0;
+    HF_UNREACHABLE();
+}
+
 bool hf_acl_user_has_hash(const struct hf_acl_user *u, struct hf_slice hash)
 {
     (void)u;
