@@ -119,7 +119,7 @@ LAYERS = {
         "config": "consensus datadir defaults entry",
         "supervisor": "config datadir uv",
         "server": "apply mesh audit cipher client command config datadir distributor hrana http kafka libcurl local "
-                  "members notify object records redis replica script store supervisor trace ui uv acl load tenant",
+                  "members notify object records redis replica script store supervisor trace ui uv acl load tenant tls",
     },
     "extension": {
         "reach": "",
@@ -155,7 +155,7 @@ PUBLIC = {
     "proxy": "wire",
     "map": "breakage choice invariants ownership recovery slots space",
     "uv": "io uv_env",
-    "tls": "names pem",
+    "tls": "names pem probe",
     "batch": "empty gaps portable",
 
     "peer": "announce clones refusals shards",

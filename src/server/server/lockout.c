@@ -1,20 +1,17 @@
 /* lockout.c: see lockout.h. Passwords, users and tenants are in the state, and the database of a running node must not
- * be opened, so the check asks that node. It sends no secret, and therefore need not verify a certificate. It uses
- * OpenSSL's connections, because libcurl is optional. */
+ * be opened, so the check asks that node. It sends no secret, and does not use libcurl, which is optional. */
 #include "server/lockout.h"
 
 #include "base/address.h"
 #include "datadir/identity.h"
-#include "entry/entry.h"
+#include "tls/probe.h"
 
-#include <openssl/ssl.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
-#define ANSWER_S         3
-#define POLL_MS          10u
-#define ANSWER_BYTES_MAX (16u << 20)
+#define ANSWER_S 3u
+/* The feature level of release 0.6.0, the last one without protected mode. */
+#define OPEN_LEVEL 8u
 
 #define SET_PASSWORD "Give the clients a password, and set it with CONFIG SET cluster-requirepass"
 #define STRANGERS    "that connect from other machines without a password or a certificate"
@@ -44,52 +41,25 @@ static bool is_own_address(const char *address)
     return true;
 }
 
-/* The node's own certificate serves for a port that requires one. Without it, only the request fails. */
-static BIO *new_tls_link(const struct hf_config *c)
-{
-    bool has_client_file = *c->tls_client_cert_file != 0;
-    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-    BIO *link;
-
-    if (context == NULL)
-        return NULL;
-    SSL_CTX_set_default_passwd_cb_userdata(context, has_client_file ? c->tls_client_key_pass : c->tls_key_pass);
-    if (SSL_CTX_use_certificate_chain_file(context, has_client_file ? c->tls_client_cert_file : c->tls_cert_file) == 1)
-        SSL_CTX_use_PrivateKey_file(context, has_client_file ? c->tls_client_key_file : c->tls_key_file,
-                                    SSL_FILETYPE_PEM);
-    link = BIO_new_ssl_connect(context);
-    SSL_CTX_free(context);
-    return link;
-}
-
 /* Returns all that node `index` of `processes` sends at this port, as a string in `out`. */
 static const char *ask(const struct hf_config *c, const char *listen, unsigned index, bool is_tls, const char *request,
                        struct hf_buf *out)
 {
-    char address[HF_CONFIG_LISTEN_BYTES], chunk[4096];
-    time_t end = time(NULL) + ANSWER_S;
-    BIO *link;
+    char address[HF_CONFIG_LISTEN_BYTES];
+    bool has_client_file = *c->tls_client_cert_file != 0;
+    struct hf_probe probe = {.address = address,
+                             .limit_s = ANSWER_S,
+                             .is_tls = is_tls,
+                             .cert_file = has_client_file ? c->tls_client_cert_file : c->tls_cert_file,
+                             .key_file = has_client_file ? c->tls_client_key_file : c->tls_key_file,
+                             .key_password = has_client_file ? c->tls_client_key_pass : c->tls_key_pass};
 
     if (hf_address_port(listen) <= 0 || !is_own_address(listen))
         return "";
-    link = is_tls ? new_tls_link(c) : BIO_new(BIO_s_connect());
-    if (link == NULL)
-        return "";
     hf_address_with_port(address, sizeof address, hf_address_is_any(listen) ? "127.0.0.1" : listen,
                          (unsigned)hf_address_port(listen) + index);
-    BIO_set_conn_hostname(link, address);
-    BIO_set_nbio(link, 1);
     out->len = 0;
-    for (bool is_sent = false; time(NULL) < end && out->len < ANSWER_BYTES_MAX;) {
-        int n = is_sent ? BIO_read(link, chunk, sizeof chunk) : BIO_puts(link, request);
-
-        if (n <= 0 && !(BIO_should_retry(link) && BIO_wait(link, end, POLL_MS) > 0))
-            break;
-        if (n > 0 && is_sent)
-            hf_buf_put(out, chunk, (size_t)n);
-        is_sent = is_sent || n > 0;
-    }
-    BIO_free_all(link);
+    hf_probe_send(&probe, request, out);
     hf_buf_put_u8(out, 0);
     return (const char *)out->data;
 }
@@ -159,7 +129,7 @@ static bool is_before_upgrade(const struct hf_config *c, struct hf_fs *fs)
     struct hf_identity id;
     char why[256];
 
-    return hf_identity_load(fs, c->dir, &id, why, sizeof why) == 0 && id.level != 0 && id.level < HF_LEVEL_ONE_PASSWORD;
+    return hf_identity_load(fs, c->dir, &id, why, sizeof why) == 0 && id.level != 0 && id.level <= OPEN_LEVEL;
 }
 
 static void warn(const struct hf_config *c, const struct finding *all, bool is_upgrade)
