@@ -67,8 +67,6 @@ def test_parameters_have_the_form_of_redis():
                 if name in ("replica-read-only", "slave-read-only") and a is not None:
                     assert a == "no"
                     a = b if b is not None else a
-                if name == "protected-mode" and b == "yes":
-                    b = None  # refused, because it would protect nothing
                 if a != b:
                     odd.append(f"CONFIG SET {name} '{value}': {a!r}, Redis {b!r}")
         assert not odd, "\n" + "\n".join(odd)

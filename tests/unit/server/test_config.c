@@ -538,6 +538,7 @@ START_TEST(test_parameters_of_redis_have_its_form)
         {"replica-read-only", "yes", "no"}, /* followers do take writes */
         {"slave-read-only", "yes", "no"},
         {"protected-mode", "no", "no"},
+        {"protected-mode", "yes", "yes"},
         {"client-output-buffer-limit", "8mb",
          "normal 8388608 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60"},
         {"client-output-buffer-limit", "pubsub 1 2 3 normal 0 0 0",
@@ -563,8 +564,6 @@ START_TEST(test_parameters_of_redis_have_its_form)
     }
     ck_assert_uint_eq(c.output_limit[HF_CLIENT_NORMAL].hard_bytes, 0);
     ck_assert_str_eq(get(&c, "lua-time-limit").last, "lua-time-limit=7");
-    ck_assert(!set(&c, "protected-mode", "yes", NULL, NULL));
-    ck_assert_ptr_nonnull(strstr(err, "only 'no' is supported; use listen and requirepass"));
     hf_config_free(&c);
 }
 END_TEST
@@ -720,7 +719,7 @@ START_TEST(test_settings_kept_by_the_first_release)
     ck_assert_str_eq(hf_config_unset_warning(&c), "the stored maxmemory has no effect; set it again with CONFIG SET");
     ck_assert_str_eq(get(&c, "databases").last, "databases=16");
     ck_assert_str_eq(get(&c, "replica-read-only").last, "replica-read-only=no");
-    ck_assert_str_eq(get(&c, "protected-mode").last, "protected-mode=no");
+    ck_assert_str_eq(get(&c, "protected-mode").last, "protected-mode=yes");
     ck_assert(set(&c, "timeout", "9", NULL, NULL));
     hf_config_free(&c);
     ck_assert_int_eq(load(&c, &want, NULL, NULL, NULL), 0);
