@@ -90,8 +90,9 @@ def test_the_second_port_and_refusals():
         conn = node.conn()
         assert conn.call("CONFIG", "SET", name, "[::1]:9") == "OK"
         assert advertised(port) == ({("::1", 9)},) * 3
-        for value in ("host", "host:0", "host:65536", ":1", "a:1,b:2", "a b:1", "PLAINTEXT://a:1", "a" * 300 + ":1"):
+        for value in ("host", "host:0", "host:65536", ":1", "a:1,b:2", "a b:1", "a" * 300 + ":1"):
             assert "must be host:port" in error_of(conn, "CONFIG", "SET", name, value)
+        assert "cannot be a URL" in error_of(conn, "CONFIG", "SET", name, "PLAINTEXT://a:1")
         for value in ("0.0.0.0:1", "[::]:1", "*:1"):
             assert "wildcard" in error_of(conn, "CONFIG", "SET", name, value)
         assert "has no kafka-listen" in error_of(conn, "CONFIG", "SET", "KAFKA-ADVERTISE", "a:1")

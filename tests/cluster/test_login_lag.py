@@ -48,9 +48,7 @@ def test_r861_a_follower_that_lags_behind_its_leader():
 
 def test_r861_a_node_that_is_cut_off():
     """First it believes that it leads, and then it knows no leader."""
-    c, port = Cluster(3, ["--no-leader-timeout", "500"]).with_kafka().with_sql(), free_ports(3)
-    for i, node in enumerate(c.nodes):
-        node.extra += [*certificates.settings(port + i), "--tls-auth-clients-user", "CN"]
+    c = Cluster(3, ["--no-leader-timeout", "500"]).with_kafka().with_sql()
     with Relays(c) as relays, c:
         node = c.leader()
         node.call("ACL", "SETUSER", "known", ">first", *ALL)
@@ -67,13 +65,21 @@ def test_r861_a_node_that_is_cut_off():
         waiting.raw(waiting.encode("AUTH", *new[0]) + waiting.encode("ACL", "WHOAMI"))
         assert str(waiting.read()).startswith(IN_DOUBT) and waiting.file.read() == b""
 
-        node.call("CONFIG", "SET", "requirepass", "word")
+
+def test_r861_a_certificate_at_a_node_that_is_cut_off():
+    c, port = Cluster(3, ["--no-leader-timeout", "500", "--requirepass", "word"]), free_ports(3)
+    for i, node in enumerate(c.nodes):
+        node.extra += [*certificates.settings(port + i), "--tls-auth-clients-user", "CN"]
+    with Relays(c) as relays, c:
+        node = c.settle(password="word")
+        relays.isolate(node)
+        leader = c.settle([other for other in c.nodes if other is not node], "word")
+        wait_for("the node to lose its leader", lambda: node.info("raft", "word")["raft_leader_id"] == "0")
         secure = certificates.SecureConn(port + node.number - 1, "alice")
         assert error_of(secure, "PING").startswith(IN_DOUBT)
-        c.leader(others).call("ACL", "SETUSER", "alice", *ALL)
+        leader.call("ACL", "SETUSER", "alice", *ALL, password="word")
         relays.heal()
         wait_for("the login by the certificate", lambda: outcome(secure, "ACL", "WHOAMI") == b"alice")
-        connect_as(node, "word").call("CONFIG", "SET", "requirepass", "")
 
 
 def test_r861_a_shard_that_lags_behind_shard_0():

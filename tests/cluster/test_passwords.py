@@ -97,6 +97,18 @@ def test_a_changed_value_reaches_all_shards():
         assert valid(c.nodes, "old", "new") == {"new"}
 
 
+def test_a_follower_changes_the_password_although_default_may_do_nothing():
+    with Sharded(2, 3) as c:
+        c.call("ACL", "SETUSER", "boss", "on", ">boss", "+@all")
+        c.call("ACL", "SETUSER", "default", "-@all")
+        for node in c.nodes:
+            assert connect_as(node, "boss", "boss").call("CONFIG", "SET", "requirepass", f"of-{node.number}") == "OK"
+            assert accepts(node, f"of-{node.number}")
+        node = next(node for node in c.nodes if not node.may_lead())
+        restart(node, *node.extra, "--rescue-password", "rescue")
+        wait_for("the rescue", lambda: connect_as(node, "rescue").call("ACL", "WHOAMI"))
+
+
 def test_logins_work_without_a_leader():
     with Cluster(3, extra=OLD) as c:
         node = c.nodes[0]

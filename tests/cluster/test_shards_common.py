@@ -111,16 +111,15 @@ def test_any_node_changes_settings_and_loads_its_acl_file(c):
 
 
 @shared
-def test_the_password_of_a_node_is_revoked_through_another_shard(c):
-    c.of[2].call("CONFIG", "SET", "requirepass", "local")
-    assert c.of[2].call("PING", password="local")
-    wait_for("the registration", lambda: b"#" in c.of[1].call("ACL", "LIST")[0])
-    c.of[1].call("ACL", "SETUSER", "default", "resetpass", ">new")
-    assert error_raised_by(call_as, c.of[2], "default", "local", "PING").startswith("WRONGPASS")
+def test_the_password_is_replaced_through_any_shard(c):
+    c.of[2].call("CONFIG", "SET", "requirepass", "first")
+    assert all(error_raised_by(node.call, "PING").startswith("NOAUTH") for node in c.of)
+    c.of[1].call("ACL", "SETUSER", "default", "resetpass", ">new", password="first")
+    assert error_raised_by(call_as, c.of[2], "default", "first", "PING").startswith("WRONGPASS")
     c.of[2].call("CONFIG", "SET", "requirepass", "second", password="new")  # its indexes differ from those of shard 0
-    assert c.of[2].call("PING", password="second")
-    c.of[2].call("CONFIG", "SET", "requirepass", "", password="new")
-    wait_for("nopass", lambda: c.of[0].call("ACL", "SETUSER", "default", "nopass", password="new"))
+    assert all(node.call("PING", password="second") for node in c.of)
+    c.of[2].call("CONFIG", "SET", "requirepass", "", password="second")
+    assert all(node.call("PING") for node in c.of)
 
 
 @shared

@@ -262,7 +262,7 @@ def test_a_topic_that_changes_is_routed_by_its_new_definition():
 def test_a_tag_keeps_records_with_keys_and_rows():
     nodes = world.with_shards(3)
     for command in ("SQL.DATABASE CREATE acme", "HF.TOPIC CREATE acme-orders SET placement.tag acme",
-                    "ACL SETUSER acme on >secret ~{acme}* ~topic:acme-* +@read +@write +@transaction",
+                    "ACL SETUSER acme on >secret ~{acme}:* ~topic:acme-* +@read +@write +@transaction",
                     "HF.TOPIC CREATE acme-spread PARTITIONS 4"):
         nodes[1].call(*command.split())
     near = next(f"n{i}" for i in itertools.count() if 0 < abs(slot_of(f"n{i}") - slot_of("acme")) < 9)

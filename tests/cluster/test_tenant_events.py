@@ -271,10 +271,10 @@ def test_limit_of_tracked_keys():
 def test_another_login_ends_listening(connect, a, b):
     """R606."""
     as_b = "AUTH", b, password_of(b)
-    for before, change, after in (a, as_b, b), (None, as_b, b), (a, ("RESET",), None):
+    for before, change, after in (a, [as_b], b), (None, [as_b], b), (a, [("RESET",), as_b], b):
         conn = connect(before, ("SUBSCRIBE", "old"), tracking(), ("GET", "b"))
         redirecting = connect(before, tracking("BCAST", "REDIRECT", conn.call("CLIENT", "ID")))
-        commands = [("SUBSCRIBE", "held"), change, ("HELLO", 3), tracking(), ("SUBSCRIBE", "new")]
+        commands = [("SUBSCRIBE", "held"), *change, ("HELLO", 3), tracking(), ("SUBSCRIBE", "new")]
         conn.raw(b"".join(Conn.encode(*command) for command in commands))
         assert [conn.read() for _ in commands][-1] == [b"subscribe", b"new", 1]
         assert redirecting.read()[0] == b"tracking-redir-broken"

@@ -22,7 +22,7 @@ static bool is_full(const struct hf_clients *clients)
 /* Otherwise all clients are `default`, and only an administrator can pass a trial. */
 static bool is_shared(const struct hf_clients *clients)
 {
-    return clients->config.rights != NULL && hf_rights_has_users(clients->config.rights);
+    return clients->config.rights != NULL && hf_rights_count(clients->config.rights) > 1;
 }
 
 /* The number of connections beyond the pool at which displacing begins. As many again can be closing. */

@@ -285,6 +285,11 @@ bool hf_rights_has_users(const struct hf_rights *r)
     return r->n_told != 0;
 }
 
+size_t hf_rights_count(const struct hf_rights *r)
+{
+    return r->users.n;
+}
+
 void acl_listen(struct hf_rights *r, struct acl_listener listener)
 {
     HF_ASSERT(r->n_listeners < ACL_LISTENERS_MAX);

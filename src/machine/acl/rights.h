@@ -47,6 +47,8 @@ void hf_rights_set_supplier(struct hf_rights *r, bool (*are_outdated)(void *data
 uint64_t hf_rights_era(const struct hf_rights *r);
 /* Reports whether any user has been created or changed. */
 bool hf_rights_has_users(const struct hf_rights *r);
+/* Returns the number of users, including `default`. */
+size_t hf_rights_count(const struct hf_rights *r);
 /* Adds a callback that runs after each change. */
 void hf_rights_on_change(struct hf_rights *r, void (*cb)(void *data), void *data);
 /* Removes the callback with this data, which must be done before the data is freed. Not from a callback. */

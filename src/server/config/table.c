@@ -112,8 +112,8 @@ const struct hf_setting hf_settings_table[] = {
     {"peer-secret-file", TEXT, AT(peer_secret_file), "", 0, 0, FIXED, NULL, NULL, NULL,
      "file with the secret, and optionally the previous one on a second line; replaces the two settings above"},
     {"peer-auth", CHOICE, AT(peer_auth), "required", 0, 0, FIXED, NULL, "required|optional|none", NULL,
-     "optional also accepts nodes without a secret, for introducing one in a running cluster; none requires no proof "
-     "from any node"},
+     "optional also accepts nodes without a secret, for introducing a secret or TLS in a running cluster; none "
+     "requires no proof from any node"},
     {"tls-replication", CHOICE, AT(tls_replication), "no", 0, 0, FIXED, "tls-replication", "yes|no|optional", NULL,
      "whether links between nodes use TLS, with tls-cert-file and tls-ca-cert-file; optional = only with nodes that "
      "support it, for introducing TLS in a running cluster"},
@@ -235,7 +235,7 @@ const struct hf_setting hf_settings_table[] = {
     {"read-wait", MILLIS, AT(read_wait_ms), "100", 0, 60000, FIXED, NULL, NULL, NULL,
      "how long a read waits for this node to catch up before it is forwarded to the leader"},
     {"users-age", SECONDS, AT(users_age_s), "60", 0, 31536000, FIXED, NULL, NULL, NULL,
-     "in a cluster with users: how long an isolated node keeps serving stale reads, although it cannot learn of "
+     "with users or a password: how long an isolated node keeps serving stale reads, although it cannot learn of "
      "revoked permissions; 0 = no limit"},
     {"unknown-timeout", MILLIS, AT(unknown_timeout_ms), "5000", 100, 3600000, FIXED, NULL, NULL, NULL,
      "how long a write may stay uncommitted before the client gets UNKNOWN, plus one second for each 8 MB of pending "

@@ -97,6 +97,8 @@ struct hf_node_status *hf_server_status(void *data)
     st->config_file = s->config.config_file;
     if (s->node != NULL)
         hf_members_list_refusals(hf_replica_consensus(s->node), st->refusals, sizeof st->refusals);
+    if (!*st->warning && s->node != NULL && !hf_replica_is_idle(s->node))
+        st->warning = hf_operator_warning(hf_replica_operator(s->node));
     if (!*st->warning)
         st->warning = hf_config_unset_warning(&s->config);
     if (!*st->warning)
@@ -112,9 +114,6 @@ static const struct hf_node_status *lend_status(void *data)
 
     hf_free(s->last_status);
     s->last_status = hf_server_status(s);
-    /* This warning can name a user, so the pages that need no login lack it. */
-    if (!*s->last_status->warning && s->node != NULL && !hf_replica_is_idle(s->node))
-        s->last_status->warning = hf_operator_warning(hf_replica_operator(s->node));
     return s->last_status;
 }
 

@@ -328,6 +328,9 @@ struct hf_pipeline;
 bool hf_dispatch_continues_sql_read(const struct hf_dispatch_req *req, struct hf_pipeline *pipeline);
 
 struct hf_lane *hf_lane_open(struct hf_dispatcher *d);
+/* Marks a lane whose commands are the node's own, and returns it. The leader checks other forwarded commands without a
+ * user as those of `default`. */
+struct hf_lane *hf_lane_trust(struct hf_lane *lane);
 /* Opens a lane for the decisions of the leader of this term. Its commands are never forwarded: once this node does not
  * lead that term, they fail with HF_OUTCOME_NO_LEADER. */
 struct hf_lane *hf_lane_open_as_leader(struct hf_dispatcher *d, uint64_t term);

@@ -102,6 +102,7 @@ struct hf_lane {
     struct hf_dispatch_req *blocked; /* a blocking command in flight; it is the only one */
     bool is_full, is_closed;
     bool fails_fast;      /* outage.h */
+    bool is_trusted;      /* see hf_lane_trust */
     bool has_sent_sql;    /* the last command that it has forwarded is SQL */
     bool has_run_sql;     /* on this node: hf_dispatch_sql.leave is due */
     bool is_paused;       /* its first waiting command is held by pause.c */

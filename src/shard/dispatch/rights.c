@@ -19,6 +19,9 @@
 
 #include <string.h>
 
+/* The user of a forwarded command from a trusted lane. No user can have this name, because it contains a space. */
+#define NODE_ITSELF "the node"
+
 static void announce(const struct hf_dispatcher *d)
 {
     if (!d->foreign && !d->is_stopped)
@@ -49,6 +52,10 @@ bool hf_dispatch_find_user(struct hf_dispatch_req *req)
 
     if (req->context.user.len == 0 || d->config.rights == NULL)
         return true;
+    if (hf_slice_eq(req->context.user, hf_slice_str(NODE_ITSELF))) {
+        req->context.user.len = 0;
+        return true;
+    }
     if (hf_state_applied_index(d->state) < req->context.user_index)
         return false;
     user = hf_rights_find(d->config.rights, req->context.user);
@@ -186,10 +193,19 @@ struct hf_slice hf_dispatch_sender(const struct hf_dispatch_req *req)
 
 /* ---- on the way to the leader ---------------------------------------------------------------------- */
 
+struct hf_lane *hf_lane_trust(struct hf_lane *lane)
+{
+    lane->is_trusted = true;
+    return lane;
+}
+
 void hf_dispatch_name_user(const struct hf_dispatch_req *req, struct hf_request *out)
 {
     const struct hf_dispatcher *d = req->lane->d;
 
+    /* While an upgrade is held, the leader may not know this name. */
+    if (req->lane->is_trusted && d->config.rights != NULL && hf_rights_passwords(d->config.rights)->state.is_replicated)
+        out->user = hf_slice_str(NODE_ITSELF);
     if (req->user == NULL || !hf_rights_has_users(d->config.rights))
         return;
     out->user = hf_rights_name(req->user);

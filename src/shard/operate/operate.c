@@ -220,6 +220,6 @@ void hf_operator_set_dispatcher(struct hf_operator *o, struct hf_dispatcher *d, 
     HF_ASSERT(o->lane == NULL);
     o->dispatcher = d;
     o->mesh = mesh;
-    o->lane = hf_lane_open(d);
+    o->lane = hf_lane_trust(hf_lane_open(d));
     hf_operate_awaited_ask(o);
 }

@@ -68,7 +68,7 @@ void hf_operate_submit(struct hf_operator *o, struct hf_slice *words, uint32_t n
         return;
     }
     if (o->common_lane == NULL)
-        o->common_lane = hf_lane_fail_fast(hf_lane_open(hf_mesh_dispatcher(o->mesh, 0)));
+        o->common_lane = hf_lane_fail_fast(hf_lane_trust(hf_lane_open(hf_mesh_dispatcher(o->mesh, 0))));
     call.cb = on_common_reply;
     hf_lane_call(o->common_lane, NULL, &call);
 }

@@ -144,6 +144,11 @@ struct hf_dispatcher *hf_mesh_dispatcher(struct hf_mesh *m, uint32_t shard)
     return NULL;
 }
 
+struct hf_lane *hf_lane_trust(struct hf_lane *lane)
+{
+    return lane;
+}
+
 struct hf_lane *hf_lane_fail_fast(struct hf_lane *lane)
 {
     return lane;

@@ -155,10 +155,10 @@ bool hf_rights_needs_level(const struct hf_rights *r, const struct hf_command *c
     return false;
 }
 
-bool hf_rights_has_users(const struct hf_rights *r)
+size_t hf_rights_count(const struct hf_rights *r)
 {
     (void)r;
-    return false;
+    return 1;
 }
 
 bool hf_common_progress_decode(struct hf_slice bytes, struct hf_common_progress *out)
