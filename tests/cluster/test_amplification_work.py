@@ -93,7 +93,8 @@ class RedisRequest:
         self.sent = [json.loads(words[2]) if form == "from a trigger" else words for words in self.commands]
 
     def send(self):
-        self.conn.raw(b"".join(Conn.encode(*words) for words in (*self.commands, ("ECHO", END))))
+        last = ("QUIT",) if str(self.commands[0][0]).upper() == "RESET" else ("ECHO", END)  # RESET ends the login
+        self.conn.raw(b"".join(Conn.encode(*words) for words in (*self.commands, last)))
 
     def receive(self):
         replies = []

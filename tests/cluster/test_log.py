@@ -105,7 +105,7 @@ def check_secrets(c, store):
         node.stop()
     for options in (("--full",), ("--json",)):
         text = store.run("log", store.url, "--all", *options)
-        assert "cluster-requirepass" in text and "SETUSER" in text, text
+        assert "resetpass" in text and "SETUSER" in text, text
         assert "secret" not in text and hashlib.sha256(b"secret").hexdigest()[:8] not in text, text
 
 

@@ -89,8 +89,10 @@ def test_r596_a_change_of_the_realm_ends_what_the_connection_has():
         a, b = (f"AUTH {name} {password_of(name)}" for name in "ab")
         conn = node.conn()
         assert send_lines(conn, "SET k root", "BLPOP none 0.01", "GET k", a, "SET k a", "SELECT 3", b, "SET k b", a,
-                          "GET k", "RESET", "GET k", "HF.TENANT USE b", "GET k", "HF.TENANT USE", "GET k") == [
-            "OK", None, b"root", *["OK"] * 6, b"a", "RESET", b"root", "OK", b"b", "OK", b"root"]
+                          "GET k") == ["OK", None, b"root", *["OK"] * 6, b"a"]
+        conn = node.conn()
+        assert send_lines(conn, "HF.TENANT USE a", "RESET", "GET k", "HF.TENANT USE b", "GET k", "HF.TENANT USE",
+                          "GET k") == ["OK", "RESET", b"root", "OK", b"b", "OK", b"root"]
         send_lines(conn, "HELLO 3", "WATCH k", "CLIENT TRACKING ON", "GET k", "SUBSCRIBE news", a)
         assert re.search(rb"flags=N db=0 sub=0 .* watch=0 .* tenant=a\n", conn.call("CLIENT", "INFO"))
         watcher = node.conn()

@@ -121,7 +121,7 @@ def test_create_limit_list_and_drop():
     with Cluster(1).with_kafka().with_sql() as c:
         node = c.leader()
         code, out, errors = tool("tenant", "create", "acme", "--password", "p@ss/1", *at(node))
-        assert code == 0 and "`default` has no password" in errors, errors
+        assert (code, errors) == (0, "")
         for text in (f"redis://acme:p%40ss%2F1@127.0.0.1:{node.port}", f":{node.kafka_port}", f":{node.sql_port}"):
             assert text in out, out
         made = run(node, "create", "big", "--max-bytes", "1mb")

@@ -43,8 +43,8 @@ defect("login-keeps-listening", "R596 R606", "subscriptions and tracking continu
        case=CHANGE_TEST)
 
 defect("refused-login-continues", "R596", "a connection continues after a correct login has been refused",
-       ("src/front/redis/conn.c", "c->login.denial);\n        c->client.close_after_reply = true;",
-        "c->login.denial);\n        c->client.close_after_reply = !$refused-login-continues;"),
+       ("src/front/redis/conn.c", "(reply, error);\n    c->client.close_after_reply = true;\n    return hf_has",
+        "(reply, error);\n    c->client.close_after_reply = !$refused-login-continues;\n    return hf_has"),
        case="cluster/tenant_login test_other_ports_and_administration_are_refused")
 
 defect("login-follows-restore", "R597", "a connection continues in the restored realm of its tenant",

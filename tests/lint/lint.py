@@ -173,8 +173,9 @@ PUBLIC = {
     "inspect": "blocks dump_db extract pages_db scrub sqlite_file show",
 
     "command": "args budget carrier client common_head doc events feed follow hidden limit local_ops metrics monitor "
-               "confine debts feed_past nest operation ops pause placed point redis resource rows shortage slot status "
-               "realm realm_limit secret stored_map tenant_events tenant_ops subscription usage variable",
+               "configure confine debts feed_past nest operation ops pause placed point redis resource rows "
+               "shortage slot status realm realm_limit secret stored_map tenant_events tenant_ops subscription "
+               "usage variable",
     "archive": "point",
     "rdb": "file_write",
     "acl": "binding caller kafka losses passwords reach rights sender tenant_record tenants",
@@ -274,6 +275,7 @@ ALLOWED_CALLS = {
     ("src/storage/engine/memory.c", "malloc"): "SQLite's allocator, which returns NULL when it fails",
     ("src/storage/engine/memory.c", "realloc"): "likewise",
     ("src/storage/engine/budget.c", "nanosleep"): "an SQL thread waits for memory that another one holds",
+    ("src/common/tls/probe.c", "time"): "OpenSSL's BIO_wait takes its deadline in that form",
     ("src/storage/disk/file.c", "clock_gettime"): "measures commits for the statistics; no result depends on it",
     ("src/storage/disk/pace.c", "nanosleep"): "the writer's thread leaves the disk to others for a moment",
     ("src/machine/apply/long_read.c", "nanosleep"): "a reader leaves the store to others after work without a pause",

@@ -4,7 +4,7 @@
  *                         other shards, whose level rises earlier, receive it together with the user
  *   passwords.revoked     the first digits of each hash that `default` has lost, oldest first
  *   passwords.changed     the log index at which any user last lost a password
- *   passwords.acl-file    the version of the ACL file that was last applied (coord/configure.h)
+ *   passwords.acl-file    the version of the ACL file that was last applied (command/configure.h)
  *
  * Before that level, `default` also accepts cluster-requirepass, and on each node that node's requirepass. Earlier
  * entries and a held upgrade therefore need these too:

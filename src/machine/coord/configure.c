@@ -1,5 +1,5 @@
-/* configure.c: see configure.h. */
-#include "coord/configure.h"
+/* configure.c: applies the changes of a node's configuration; see command/configure.h. */
+#include "command/configure.h"
 
 #include "acl/binding.h"
 #include "acl/passwords.h"

@@ -6,9 +6,9 @@
 #include "acl/binding.h"
 #include "acl/passwords.h"
 #include "command/args.h"
+#include "command/configure.h"
 #include "command/ops.h"
 #include "command/rows.h"
-#include "coord/configure.h"
 #include "coord/users.h"
 #include "coord/verifier.h"
 

@@ -18,4 +18,8 @@ bool hf_users_create_for_tenant(struct hf_apply_ctx *cx, struct hf_slice tenant,
 /* Deletes the record and the users of a tenant. */
 void hf_users_drop_tenant(struct hf_apply_ctx *cx, struct hf_slice tenant);
 
+/* configure.c: the row of HF_COMMAND_CONFIGURE. */
+int hf_configure_plan(struct hf_plan *plan, const struct hf_args *args);
+void hf_configure_apply(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
+
 #endif

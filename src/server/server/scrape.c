@@ -27,9 +27,8 @@ static bool must_have_password(const struct hf_server *s, const struct hf_admin_
     const struct hf_ui_guard *guard = hf_ui_guard(s->ui);
 
     return guard->rules.needs_certificate ||
-           (!hf_ui_guard_is_near(guard, r) &&
-            (s->clients->config.is_protected || hf_clients_guard_root(s->clients) ||
-             has_port_for_certificates(&s->config)));
+           (!hf_ui_guard_is_near(guard, r) && (s->clients->config.is_protected || hf_clients_guard_root(s->clients) ||
+                                               has_port_for_certificates(&s->config)));
 }
 
 /* The login points into `text`. */

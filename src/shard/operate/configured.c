@@ -2,7 +2,7 @@
  *
  * The state decides who can log in, and the configuration only changes it. The file `configured` records what this node
  * was last started with. An unchanged configuration therefore never undoes a command, and a changed one takes effect
- * once, for all nodes (coord/configure.h). Little-endian, with the checksum of hf_fs_write_small:
+ * once, for all nodes (command/configure.h). Little-endian, with the checksum of hf_fs_write_small:
  *
  *   bytes  the hashes of all values that requirepass has had, ending with the last one
  *   bytes  the hash of the last one; "" = none
@@ -17,7 +17,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
-#include "coord/configure.h"
+#include "command/configure.h"
 #include "entry/level.h"
 
 #define FILE_BYTES_MAX (1u << 30)

@@ -4,10 +4,10 @@
 
 #include "base/words.h"
 #include "batch/batch.h"
+#include "command/configure.h"
 #include "command/ops.h"
 #include "command/tenant_events.h"
 #include "common/common.h"
-#include "coord/configure.h"
 #include "coord/edit.h"
 #include "coord/once.h"
 #include "local/local.h"

@@ -9,10 +9,9 @@
  *   (bytes name, bytes former text, bytes text)...   the lines that differ; "" = the user is absent
  *
  * The reply is OK also if the password or the users were not accepted under these conditions. */
-#ifndef HF_COORD_CONFIGURE_H
-#define HF_COORD_CONFIGURE_H
+#ifndef HF_COMMAND_CONFIGURE_H
+#define HF_COMMAND_CONFIGURE_H
 
-#include "command/command.h"
 #include "command/ops.h"
 
 #define HF_COMMAND_CONFIGURE "_configure"
@@ -24,8 +23,5 @@ enum hf_configure_password {
     HF_CONFIGURE_IF_NEW,  /* a changed value: unless `default` has it, or it was replaced */
     HF_CONFIGURE_ALWAYS,
 };
-
-int hf_configure_plan(struct hf_plan *plan, const struct hf_args *args);
-void hf_configure_apply(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out);
 
 #endif
