@@ -227,7 +227,7 @@ static void take_user(void *data, struct hf_slice name, struct hf_slice rules)
     size_t start = 0;
 
     if (hf_slice_eq(name, W("default"))) {
-        import_leave_out(im, IMPORT_USERS, name, "replacing it would revoke the passwords of the nodes");
+        import_leave_out(im, IMPORT_USERS, name, "an import never changes the cluster's password");
         return;
     }
     if (hf_binding_tenant(rules).len != 0) {
