@@ -191,7 +191,7 @@ static void local_reset(struct hf_local_ctx *cx, const struct hf_args *args, str
 
     (void)args;
     client->protocol = 2;
-    client->authenticated = false; /* the front then decides whether it needs a login */
+    client->authenticated = !cx->ops->auth_required(cx->ops->data);
     client->no_evict = false;
     client->no_touch = false;
     client->is_monitor = false;
