@@ -97,7 +97,8 @@ def test_wrong_logins_are_refused_logged_and_limited():
         node = c.node(1)
         root = connect(node)
         add_reader(root)
-        for header in "Bearer root", "Basic", "Basic !", "Basic " + base64.b64encode(b"root").decode():
+        assert access(node, Authorization="Bearer root") == "no names"
+        for header in "Basic", "Basic !", "Basic " + base64.b64encode(b"root").decode():
             code, headers, _ = Page(node, Authorization=header).request("GET", "/metrics")
             assert code == 401 and headers["WWW-Authenticate"].startswith("Basic "), header
         assert access(node, ("reader", "wrong")) == access(node, ("nobody", "root")) == access(node, ("", "")) == 401

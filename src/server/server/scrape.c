@@ -32,11 +32,9 @@ static bool must_have_password(const struct hf_server *s, const struct hf_admin_
 }
 
 /* The login points into `text`. */
-static bool read_login(const char *authorization, struct hf_buf *text, struct hf_lone_request *out)
+static bool read_login(struct hf_slice credentials, struct hf_buf *text, struct hf_lone_request *out)
 {
-    struct hf_slice credentials = hf_slice_str(authorization), scheme = hf_http_cut(&credentials, ' ');
-
-    if (!hf_slice_is(scheme, "Basic") || !hf_base64_decode(text, credentials) || text->len == 0)
+    if (!hf_base64_decode(text, credentials) || text->len == 0)
         return false;
     out->password = hf_buf_slice(text);
     out->user = hf_http_cut(&out->password, ':');
@@ -72,12 +70,14 @@ enum hf_admin_access hf_scrape_access(void *data, const struct hf_admin_request 
                                       .own_address = s->config.http_listen,
                                       .must_have_password = must_have_password(s, r),
                                       .words = {words, 2}};
+    struct hf_slice credentials = hf_slice_str(r->authorization != NULL ? r->authorization : "");
     struct hf_buf login = {0};
     enum hf_admin_access access;
 
-    if (r->authorization == NULL)
+    /* Prometheus in Kubernetes often sends every target the token of its service account. */
+    if (!hf_slice_is(hf_http_cut(&credentials, ' '), "Basic"))
         return hf_lone_judge(s->clients, &request) == HF_LONE_ALLOWED ? HF_ADMIN_NAMES : HF_ADMIN_NO_NAMES;
-    access = read_login(r->authorization, &login, &request) ? log_in(s, r, &request) : HF_ADMIN_WRONG_LOGIN;
+    access = read_login(credentials, &login, &request) ? log_in(s, r, &request) : HF_ADMIN_WRONG_LOGIN;
     hf_buf_free(&login);
     return access;
 }
