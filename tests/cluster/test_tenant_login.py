@@ -107,7 +107,7 @@ def test_r596_a_change_of_the_realm_ends_what_the_connection_has():
         assert send_lines(writer, b, "GET k") == ["OK", b"b"] and node.counter("sql_write_transactions") == 0
 
         assert send_lines(conn, "MULTI", "SET k lost", "RESET", a, "GET k")[-1] == b"a"
-        assert "cannot change the tenant" in str(send_lines(conn, "MULTI", a, "GET k", "EXEC")[-1][0])
+        assert "cannot change the tenant" in str(send_lines(conn, "MULTI", b, "GET k", "EXEC")[-1][0])
         assert is_closed(conn)
 
 
