@@ -13,8 +13,9 @@ import textwrap
 
 from api_server import ApiServer
 from clusters import MIB, ShimCluster
-from harness import PATIENCE, ReplyError, Skip, run_tests, wait_for
+from harness import PATIENCE, Skip, run_tests, wait_for
 from releases import TOP, old_server
+from replies import outcome
 from shells import machines
 
 FOLDER = os.path.join(TOP, "deploy", "kubernetes")
@@ -164,11 +165,7 @@ def test_pods_stay_ready_when_disk_space_is_low():
             code, text = node.http(probe())
             assert code == 200 and "disk space is low" in text, text
         leader, (follower, other) = c.leader(), c.followers()
-        try:
-            follower.call("SET", "more", "v")
-            raise AssertionError("accepted")
-        except ReplyError as e:
-            assert "NOSPACE" in str(e), e
+        wait_for("the leader to learn of the shortage", lambda: "NOSPACE" in outcome(follower, "SET", "more", "v"))
         assert follower.call("DEL", "k") == 1
         leader.kill()
         other.kill()
