@@ -204,7 +204,9 @@ void hf_config_markdown(struct hf_buf *out)
                 s->section);
         hf_buf_printf(out, "| `%s` | %s%s%s | ", s->name, *s->value ? "`" : "", s->value, *s->value ? "`" : "");
         put_range(s, out);
-        hf_buf_printf(out, " | %s | %s |\n", live_words[s->scope], s->help);
+        /* requirepass belongs to one node only while an upgrade is held. */
+        hf_buf_printf(out, " | %s | %s |\n", live_words[strcmp(s->name, "requirepass") == 0 ? CLUSTER : s->scope],
+                      s->help);
     }
     hf_buf_printf(
         out,
