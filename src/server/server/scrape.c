@@ -74,9 +74,12 @@ enum hf_admin_access hf_scrape_access(void *data, const struct hf_admin_request 
     struct hf_buf login = {0};
     enum hf_admin_access access;
 
-    /* Prometheus in Kubernetes often sends every target the token of its service account. */
-    if (!hf_slice_is(hf_http_cut(&credentials, ' '), "Basic"))
+    if (r->authorization == NULL)
         return hf_lone_judge(s->clients, &request) == HF_LONE_ALLOWED ? HF_ADMIN_NAMES : HF_ADMIN_NO_NAMES;
+    /* Prometheus in Kubernetes often sends every target a token, so that is no error. But it may also be a tenant's,
+     * which must not become `default`. */
+    if (!hf_slice_is(hf_http_cut(&credentials, ' '), "Basic"))
+        return HF_ADMIN_NO_NAMES;
     access = read_login(credentials, &login, &request) ? log_in(s, r, &request) : HF_ADMIN_WRONG_LOGIN;
     hf_buf_free(&login);
     return access;
