@@ -135,6 +135,11 @@ enum hf_level {
     HF_LEVEL_ONE_PASSWORD = 9, /* `default` has only the passwords in the state; users record their ACL file */
     HF_LEVEL_PREFIXES = 9,     /* a key pattern reaches tables and topics only if it spells out their prefix */
     HF_LEVEL_TIER_KEY = 9,     /* the objects of the tier are encrypted with the key of the archive */
+    HF_LEVEL_WHOLE = 9,        /* an error undoes a transaction or script with a write that Redis lacks */
+    HF_LEVEL_REDIS_8 = 9,      /* events, WATCH and the numbers of scripts follow Redis 8 */
+    HF_LEVEL_NUMBERS = 9,      /* SQL refuses an untyped number that it would compare as text; exact REAL words */
+    HF_LEVEL_REBUILDS = 9,     /* the pragmas that migrations use; copies of databases send no commands */
+    HF_LEVEL_HISTORIES = 9,    /* a cluster neither repeats the numbers of another history nor writes into it */
     HF_LEVEL_MAX = 9           /* what this release supports */
 };
 
