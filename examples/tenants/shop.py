@@ -20,7 +20,6 @@ class Shop:
         """Writes the row, the key and the record, or none of them. An order that exists is not repeated."""
         def attempt(node: Any) -> bool:
             transaction = node.pipeline()
-            transaction.execute_command("HF.ATOMIC")
             transaction.execute_command("SQL.EXEC", "CHANGES", 1,
                                         "INSERT INTO orders VALUES (?, ?, ?) ON CONFLICT (id) DO NOTHING",
                                         order_id, item, cents)

@@ -67,6 +67,22 @@ def answer(conn, *words):
     return conn.read()
 
 
+def multi(conn, *commands):
+    conn.call("MULTI")
+    for words in commands:
+        conn.call(*words)
+    return answer(conn, "EXEC")
+
+
+def counted(commands):
+    return [len(commands), *(word for words in commands for word in (len(words), *words))]
+
+
+def aborts(reply, number, name, error):
+    start = f"EXECABORT Transaction discarded because command {number} ({name}) failed: {error}"
+    assert isinstance(reply, ReplyError) and str(reply).startswith(start), reply
+
+
 def as_map(flat):
     return {k.decode(): v.decode() if isinstance(v, bytes) else v for k, v in zip(flat[::2], flat[1::2])}
 

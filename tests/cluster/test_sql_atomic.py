@@ -10,7 +10,7 @@ from archives import Directory, moment, start_archive, wait_archived
 from harness import HOLDFASTD, Cluster, ReplyError, at, run_tests, tool, wait_for
 from hrana_wire import Stream, refusal
 from releases import old_server
-from replies import answer, new_user, rows, subscribe
+from replies import aborts, answer, counted, multi, new_user, rows, subscribe
 
 
 def fails(conn, prefix, *words):
@@ -19,28 +19,12 @@ def fails(conn, prefix, *words):
     return str(reply)
 
 
-def multi(conn, *commands):
-    conn.call("MULTI")
-    for words in commands:
-        conn.call(*words)
-    return answer(conn, "EXEC")
-
-
-def counted(commands):
-    return [len(commands), *(word for words in commands for word in (len(words), *words))]
-
-
 def txn(condition, then, otherwise=()):
     return ("HF.TXN", "IF", 1, *condition, "THEN", *counted(then), "ELSE", *counted(otherwise))
 
 
 def atomic(*commands):
     return ("HF.TXN", "ATOMIC", "THEN", *counted(commands))
-
-
-def aborts(reply, number, name, error):
-    start = f"EXECABORT Transaction discarded because command {number} ({name}) failed: {error}"
-    assert isinstance(reply, ReplyError) and str(reply).startswith(start), reply
 
 
 def command(*words):
@@ -66,10 +50,11 @@ def check_multi(c, conn):
     other = c.leader().conn()
     replies = multi(conn, ("SQL.EXEC", "CREATE TABLE t(id INTEGER PRIMARY KEY, v UNIQUE)"), ("SELECT", 2),
                     ("SQL.EXEC", "INSERT INTO t VALUES (7, 'a')"), ("INCR", "n"), ("SELECT", 0),
-                    ("SQL.EXEC", "INSERT INTO t(v) VALUES ('a')"), ("SQL.EXEC", "BEGIN"),
-                    ("SQL.QUERY", "SELECT last_insert_rowid(), v FROM t"), ("SQL.QUERY", "DELETE FROM t"))
-    assert replies[3] == 1 and replies[7][3] == [[7, b"a"]], replies
-    assert [str(replies[i]).split()[0] for i in (5, 6, 8)] == ["SQLITE_CONSTRAINT", "ERR", "SQLITE_READONLY"], replies
+                    ("SQL.QUERY", "SELECT last_insert_rowid(), v FROM t"))
+    assert replies[3] == 1 and replies[5][3] == [[7, b"a"]], replies
+    for name, statement, error in (("sql.exec", "INSERT INTO t(v) VALUES ('a')", "SQLITE_CONSTRAINT"),
+                                   ("sql.exec", "BEGIN", "ERR"), ("sql.query", "DELETE FROM t", "SQLITE_READONLY")):
+        aborts(multi(conn, ("SQL.EXEC", "INSERT INTO t(v) VALUES ('b')"), (name, statement)), 2, name, error)
     conn.call("WATCH", "w")
     other.call("SET", "w", 1)
     assert multi(conn, ("SQL.EXEC", "INSERT INTO t(v) VALUES ('watched')"), ("SET", "w", 2)) is None
@@ -85,7 +70,8 @@ def check_multi(c, conn):
     assert "more than 64 combinations" in str(multi(conn, ("SET", "w", 3), *[fenced] * 7))
     big = multi(conn, ("SQL.EXEC", "INSERT INTO t(v) VALUES (zeroblob(17e6)) RETURNING v"),
                 ("SQL.QUERY", "SELECT count(*) FROM t"))
-    assert str(big[0]).startswith("RESPONSE_TOO_LARGE") and big[1][3] == [[3]] and conn.call("GET", "w") == b"1"
+    aborts(big, 1, "sql.exec", "RESPONSE_TOO_LARGE")
+    assert rows(conn, "SELECT count(*) FROM t") == [[3]] and conn.call("GET", "w") == b"1"
     assert multi(conn, ("SQL.EXEC", "INSERT INTO t(v) VALUES (zeroblob(12e5))"))[0][5] == 1
 
 
@@ -98,12 +84,12 @@ def check_random_nesting(c, conn):
     class Failed(Exception):
         pass
 
-    def generate(depth, is_atomic=False):
-        words, run = generate_any(depth, is_atomic)
+    def generate(depth):
+        words, run = generate_any(depth)
 
         def run_checked():
             reply = run()
-            if is_atomic and isinstance(reply, str) and reply != "OK":
+            if model.in_transaction and isinstance(reply, str) and reply != "OK":
                 raise Failed
             return reply
         return words, run_checked
@@ -121,7 +107,7 @@ def check_random_nesting(c, conn):
         finally:
             model.execute("RELEASE s")
 
-    def generate_any(depth, is_atomic):
+    def generate_any(depth):
         """Returns the words, and a function that runs them on the model."""
         kind, n, key = rng.randrange(8 if depth else 5), rng.randrange(12), f"k{rng.randrange(3)}"
         if kind < 4:
@@ -139,16 +125,16 @@ def check_random_nesting(c, conn):
         if kind == 4:
             return ("UNLINK", key), lambda: int(key in keys and not keys.remove(key))
         if kind == 5:
-            words, run = generate(depth - 1, is_atomic)
+            words, run = generate(depth - 1)
             return ("HF.FENCED", "fence", token + n % 2, *words), lambda: "FENCED" if n % 2 else run()
         mode = ["ATOMIC"] * (kind == 6)
-        branches = [[generate(depth - 1, is_atomic or kind == 6) for _ in range(rng.randrange(limit))]
-                    for limit in (4, 3)]
+        branches = [[generate(depth - 1) for _ in range(rng.randrange(limit))] for limit in (4, 3)]
+        is_atomic = mode or any(words[0] in ("SQL.EXEC", "HF.FENCED", "HF.TXN") for b in branches for words, _ in b)
         name, *rest = txn(("EXISTS", key), *([words for words, _ in branch] for branch in branches))
 
         def run_branch():
             return [int(key in keys), [run() for _, run in branches[key not in keys]]]
-        return (name, *mode, *rest), lambda: run_atomically(run_branch) if mode else run_branch()
+        return (name, *mode, *rest), lambda: run_atomically(run_branch) if is_atomic else run_branch()
 
     def simplify(reply):
         if isinstance(reply, list):
@@ -183,8 +169,8 @@ def check_commands(c, conn):
 
     conn.call("SET", "count", "text")
     assert "INCR in hf_commands" in fails(conn, "ERR value is not an integer", *insert)
-    replies = multi(conn, insert, ("SQL.QUERY", "SELECT * FROM orders"), ("DEL", "count"))
-    assert str(replies[1]).startswith("TRANSACTION_ABORTED") and replies[2] == 1, replies
+    aborts(multi(conn, insert, ("SQL.QUERY", "SELECT * FROM orders"), ("DEL", "count")), 1, "sql.exec", "ERR value")
+    assert conn.call("DEL", "count") == 1
     assert rows(conn, "SELECT * FROM orders") == [] and conn.call("EXISTS", "orders", "data") == 0
     fails(conn, "SQLITE_CONSTRAINT", "SQL.EXEC", "INSERT INTO orders VALUES (5, 'a'), (5, 'b')")
 
@@ -206,14 +192,14 @@ def check_commands(c, conn):
     clerk = c.followers()[0].conn()
     clerk.call("AUTH", "clerk", "secret")
     fails(clerk, "NOPERM", *insert)
-    assert str(multi(clerk, insert)[0]).startswith("NOPERM")
+    aborts(multi(clerk, insert), 1, "sql.exec", "NOPERM")
     conn.call("ACL", "SETUSER", "clerk", "~count")
     clerk.call(*insert)
 
     conn.call("CONFIG", "SET", "maxmemory", 1)
     wait_for("the limit", lambda: str(answer(conn, "SET", "w", 1)).startswith("OOM"))
     fails(conn, "OOM", *insert)
-    assert str(multi(conn, insert)).startswith("EXECABORT Transaction discarded because of: OOM")
+    aborts(multi(conn, insert), 1, "sql.exec", "OOM")
     conn.call(*command("DEL", "data"))
     assert conn.call("SQL.EXEC", "UPDATE orders SET data = 'without commands'")[5] == 2
     assert conn.call("XLEN", "orders") == 2 and conn.call("EXISTS", "data") == 0
@@ -309,9 +295,8 @@ def check_wrappers(c, conn):
     aborts(answer(conn, *once[1]), 2, "sql.exec", "SQLITE_CONSTRAINT")
     conn.call("SQL.EXEC", "DELETE FROM orders WHERE id = 2")
     aborts(answer(c.leader().conn(), *once[1]), 2, "sql.exec", "SQLITE_CONSTRAINT")
-    replies = multi(conn, atomic(order(2), EVENT, ("INCR", "text")), ("DECR", "count"), order(2))
-    aborts(replies[0], 3, "incr", "ERR")
-    assert replies[2][5] == 1 and totals(conn) == (2, 2, 2)
+    aborts(multi(conn, ("DECR", "count"), atomic(order(2), EVENT, ("INCR", "text"))), 2, "hf.txn", "EXECABORT")
+    assert multi(conn, ("DECR", "count"), order(2))[1][5] == 1 and totals(conn) == (2, 2, 2)
 
 
 def check_demands(c, conn):
@@ -331,9 +316,9 @@ def check_demands(c, conn):
           *order(9)[1:])
     fails(conn, "SQL_CHANGES", "SQL.EXEC", "CHANGES", 1, "DROP TABLE accounts")
     fails(conn, "SQLITE_CONSTRAINT", "SQL.EXEC", "CHANGES", 2, "INSERT OR FAIL INTO accounts VALUES (3, 0), (4, 0)")
-    replies = multi(conn, ("SQL.EXEC", "CHANGES", 0, "DELETE FROM accounts"),
-                    ("SQL.EXEC", "MINCHANGES", 1, "UPDATE accounts SET balance = balance * 2"))
-    assert str(replies[0]).startswith("SQL_CHANGES") and replies[1][5] == 2, replies
+    double = ("SQL.EXEC", "MINCHANGES", 1, "UPDATE accounts SET balance = balance * 2")
+    aborts(multi(conn, double, ("SQL.EXEC", "CHANGES", 0, "DELETE FROM accounts")), 2, "sql.exec", "SQL_CHANGES")
+    assert multi(conn, double)[0][5] == 2
     assert rows(conn, "SELECT balance FROM accounts ORDER BY id") == [[12], [10]] and conn.call("GET", "paid") == b"3"
     assert totals(conn) == (2, 2, 2) and rows(conn, "PRAGMA integrity_check") == [[b"ok"]]
 
@@ -349,15 +334,16 @@ def check_above_maxmemory(c, conn):
     assert refusal(stream.sql, "INSERT INTO orders VALUES (3)") == (200, "OOM")
     assert conn.call("HF.ONCE", session, 1, "SQL.EXEC", "DELETE FROM accounts RETURNING id")[3] == [[3]]
     for words in order(3), grow, ("HF.TXN", "THEN", *counted([order(3)])):
-        assert str(multi(conn, EVENT, delete, ("SQL.EXEC", "DELETE FROM orders"), words)).startswith(
-            "EXECABORT Transaction discarded because of: OOM")
-        fails(conn, "OOM", "HF.TXN", "THEN", *counted([EVENT, words]))
-        fails(conn, "OOM", "HF.ONCE", session, 3, *words)
+        assert "failed: OOM" in str(multi(conn, EVENT, delete, ("SQL.EXEC", "DELETE FROM orders"), words))
+        assert "failed: OOM" in fails(conn, "EXECABORT", "HF.TXN", "THEN", *counted([EVENT, words]))
+        assert "OOM" in fails(conn, "", "HF.ONCE", session, 3, *words)
+    assert str(multi(conn, delete, grow)).startswith("EXECABORT Transaction discarded because of: OOM")
+    fails(conn, "OOM", "HF.TXN", "THEN", *counted([delete, grow]))
     aborts(multi(conn, ATOMIC, EVENT, order(3)), 3, "sql.exec", "OOM")
     assert totals(conn) == (2, 2, 2) and conn.call("HF.ONCE", session, 2, *delete) == 1
     # Other errors still concern only their command.
-    replies = multi(conn, ("DEL", "held"), ("EVAL", "redis.call('DEL', 'text') error('no')", 0), order(1))
-    assert replies[0] == 1 and str(replies[2]).startswith("SQLITE_CONSTRAINT") and conn.call("EXISTS", "text"), replies
+    replies = multi(conn, ("DEL", "held"), ("EVAL", "redis.call('DEL', 'text') error('no')", 0))
+    assert replies[0] == 1 and isinstance(replies[1], ReplyError) and conn.call("EXISTS", "text"), replies
     conn.call("CONFIG", "SET", "maxmemory", 0, "sql-memory", "16mb")
     wait_for("the end of the limit", lambda: answer(conn, "SET", "w", 1) == "OK")
     assert conn.call("HF.ONCE", session, 3, *atomic(order(3), EVENT))[0] == 1

@@ -1,7 +1,8 @@
-/* upgrade.c: the rows of HF.UPGRADE, which shard/operate implements. */
+/* upgrade.c: the rows of HF.UPGRADE. */
 #include "command/operation.h"
 #include "local/client.h"
 #include "local/rows.h"
+#include "script/script.h"
 
 static void operate_finalize(struct hf_operation *op, const struct hf_operator_ops *ops, const struct hf_args *args)
 {
@@ -24,6 +25,18 @@ static const struct hf_command upgrade_subcommands[] = {
                 .since = "0.6.0",
                 .complexity = "One entry of the log",
                 .args = ""},
+    },
+    {
+        .name = "hf.upgrade|scripts",
+        .arity = 3,
+        .flags = HF_CMD_READ | HF_CMD_ADMIN | HF_CMD_NO_MULTI,
+        .read = hf_script_read_returning,
+        .doc = {.group = HF_GROUP_HOLDFAST,
+                .summary = "Returns the next cursor, and the shard's scripts and libraries that may return an error: "
+                           "tenant, kind, name, line number and line. The first and last cursor are 0.",
+                .since = "0.7.0",
+                .complexity = "O(N) with N their size",
+                .args = "cursor:integer"},
     },
     HF_ROW_HELP("hf.upgrade", HF_GROUP_HOLDFAST),
     {.name = NULL},

@@ -56,6 +56,8 @@ struct hf_net_txn {
     bool is_open;                 /* MULTI was sent */
     bool is_aborted;              /* a command was refused: nothing is kept any more, n_queued goes on counting */
     bool is_atomic;               /* the first command is HF.ATOMIC */
+    bool has_own_write;           /* which also makes it atomic (hf_is_own_write) */
+    const char *fallible;         /* the name of the first LOCAL command that may fail, or NULL */
     struct queued_command *queue; /* n_queued, unless aborted */
     uint32_t n_queued, queue_cap;
     uint32_t n_local;    /* of them; they are not sent */
@@ -227,6 +229,18 @@ static void note_database(struct hf_net_txn *txn, const struct hf_command *comma
     txn->is_elsewhere |= txn->database != 0;
 }
 
+static bool may_fail_locally(const struct hf_command *command, const struct hf_args *args)
+{
+    uint8_t database;
+
+    if (!(command->flags & HF_CMD_LOCAL))
+        return false;
+    if (command->special == HF_SPECIAL_SELECT)
+        return !parse_database(args, &database);
+    return strcmp(command->name, "time") != 0 && strcmp(command->name, "echo") != 0 &&
+           (strcmp(command->name, "ping") != 0 || args->n > 2);
+}
+
 static void append(struct hf_net_txn *txn, const struct hf_command *command, const struct hf_args *args)
 {
     struct queued_command *q;
@@ -245,19 +259,18 @@ static void append(struct hf_net_txn *txn, const struct hf_command *command, con
     txn->n_words += args->n;
     txn->n_local += is_local(command);
     txn->is_atomic |= command->op == HF_OP_ATOMIC;
+    txn->has_own_write = txn->has_own_write || hf_is_own_write(command);
+    if (txn->fallible == NULL && may_fail_locally(command, args))
+        txn->fallible = command->name;
     note_database(txn, command, args);
 }
 
-static bool cannot_fail(const struct hf_command *local, const struct hf_args *args)
-{
-    return strcmp(local->name, "time") == 0 || strcmp(local->name, "echo") == 0 ||
-           (strcmp(local->name, "ping") == 0 && args->n <= 2);
-}
-
-static bool may_queue(const struct hf_net_txn *txn, const struct hf_command *command, const struct hf_args *args,
+static bool may_queue(const struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args,
                       struct hf_reply *error)
 {
-    uint8_t database;
+    const struct hf_local_ops *node = c->net->clients->node;
+    const struct hf_net_txn *txn = c->txn;
+    const char *fallible = may_fail_locally(command, args) ? command->name : txn->is_aborted ? NULL : txn->fallible;
 
     if (command->special == HF_SPECIAL_UNWATCH)
         return true;
@@ -265,15 +278,13 @@ static bool may_queue(const struct hf_net_txn *txn, const struct hf_command *com
         return false;
     if (command->op == HF_OP_ATOMIC && txn->n_queued != 0)
         hf_reply_error(error, HF_ERR_ATOMIC_PLACE);
-    else if (!txn->is_atomic || !is_local(command) || cannot_fail(command, args))
+    else if (fallible == NULL || !(txn->is_atomic || ((txn->has_own_write || hf_is_own_write(command)) &&
+                                                      node->status(node->data)->level >= HF_LEVEL_WHOLE)))
         return true;
-    else if (command->special != HF_SPECIAL_SELECT)
-        hf_reply_errorf(error, "ERR '%s' runs outside the log, so an atomic transaction cannot contain it",
-                        command->name);
-    else if (parse_database(args, &database))
-        return true;
-    else
+    else if (strcmp(fallible, "select") == 0)
         hf_reply_error(error, HF_ERR_DATABASE);
+    else
+        hf_reply_errorf(error, "ERR '%s' runs outside the log, so an atomic transaction cannot contain it", fallible);
     return false;
 }
 
@@ -287,7 +298,7 @@ bool hf_net_multi_queue(struct hf_net_conn *c, const struct hf_command *command,
         return false;
     for (uint32_t i = 0; i < args->n; i++)
         bytes += 4 + args->at[i].len;
-    if (!may_queue(txn, command, args, reply)) {
+    if (!may_queue(c, command, args, reply)) {
         hf_counter_add(hf_net_command_stats(c->net, command)->rejected, 1);
         abort_open(c);
     } else if (c->client.realm == 0 && hf_router_refuses(c->net->router, command, args)) {
@@ -764,7 +775,7 @@ static bool exec_answered(struct hf_net_conn *c, struct hf_net_request *request)
         c->waits_for_exec = false;
     if (hf_read_u8(&in) != HF_REPLY_ARRAY) {
         request->txn = NULL;
-        if (txn->is_atomic && txn->n_local != 0)
+        if (txn->n_local != 0)
             renumber(txn, &request->req.reply);
     } else if (hf_read_u32(&in) != txn->n_queued - txn->n_local) {
         request->txn = NULL;

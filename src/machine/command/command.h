@@ -34,6 +34,7 @@ struct hf_plan {
     uint32_t level;          /* the feature level (entry.h) needed to apply it: the highest that its row, its arguments
                               * or a nested command requires */
     uint32_t level_max;      /* in: the cluster's level if the plan runs inside an entry, else 0 (hf_plan_is_at) */
+    uint32_t cluster_level;  /* in: that level as the leader knows it, for a plan outside an entry */
     uint32_t depth;          /* private: nesting depth */
     uint32_t scripts_hash;   /* of an SQL result: hf_sql_hash_scripts */
     uint8_t database;        /* the database in which the command runs */
@@ -68,6 +69,7 @@ struct hf_apply_ctx {
     struct hf_prng prng;       /* seeded from (entry seed, position) */
     uint32_t depth;            /* private: nesting depth (nest.h) */
     uint64_t given_revision;   /* private: the last revision used as a lock token or lease id */
+    uint64_t own_revision;     /* private: that of the last request with a fence, or a script's own write (nest.h) */
     bool are_settings_changed; /* out: a replicated setting was written */
     bool is_atomic;            /* private: an error undoes the enclosing transaction (coord/txn.c) */
     bool is_irreversible;      /* private: the transaction has run a command that no savepoint undoes */

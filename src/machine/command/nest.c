@@ -137,6 +137,7 @@ int hf_plan_nested(struct hf_plan *plan, const struct hf_args *words, uint32_t a
     plan->inner->database = plan->database;
     plan->inner->realm = plan->realm;
     plan->inner->level_max = plan->level_max;
+    plan->inner->cluster_level = plan->cluster_level;
     lend_memory(plan, words);
     if (hf_command_plan(row, plan->inner, words) != 0) {
         struct hf_slice flat = hf_buf_slice(&plan->inner->refusal.buf);
@@ -178,6 +179,12 @@ int hf_realm_plan(uint64_t realm, const struct hf_command *row, struct hf_plan *
     plan->op = HF_OP_IN;
     hf_plan_needs(plan, HF_LEVEL_TENANTS);
     return 0;
+}
+
+/* The names of Holdfast's own commands have a dot. HF.HREPLACE and HF.ATOMIC stand for commands of Redis. */
+bool hf_is_own_write(const struct hf_command *row)
+{
+    return (row->flags & HF_CMD_WRITE) && row->stands_for == NULL && strchr(row->name, '.') != NULL;
 }
 
 struct search {

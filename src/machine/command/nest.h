@@ -50,6 +50,15 @@ void hf_reply_left_out(const struct hf_apply_ctx *cx, struct hf_reply *out);
 /* Skips one `command`. */
 void hf_skip_nested(struct hf_reader *in);
 
+/* Reports whether this is a write that Redis lacks. No program for Redis has one, so from HF_LEVEL_WHOLE on, any error
+ * undoes a transaction or script that does. */
+bool hf_is_own_write(const struct hf_command *row);
+/* Reports whether the running request has tried such a write in a script, or has passed a fence. */
+static inline bool hf_has_own_write(const struct hf_apply_ctx *cx)
+{
+    return cx->own_revision == cx->revision;
+}
+
 /* Calls match for the command, or if it wraps others for each of those, until it returns true. */
 typedef bool (*hf_nested_match)(void *data, const struct hf_command *row, const struct hf_args *args);
 bool hf_nested_find(const struct hf_command *cmd, const struct hf_args *args, hf_nested_match match, void *data);

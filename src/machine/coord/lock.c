@@ -179,6 +179,7 @@ static void apply_fenced(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
         return;
     is_held = find_lock(cx, lock, &row, &is_other);
     if (is_held && row.version == token) {
+        cx->own_revision = cx->revision;
         hf_apply_nested(cx, &command, out);
         in->failed = command.failed;
     } else if (is_held) {

@@ -4,9 +4,11 @@
  *
  * A transaction is one command of one entry. All its writes have the same revision, all its commands see the same log
  * time, and no other command runs in between on any node. As in Redis, a failing command does not undo the others,
- * except in two cases, for which a list of commands runs under a savepoint:
+ * except in these cases, for which a list of commands runs under a savepoint:
  *
- * - The list is atomic: it begins with HF_OP_ATOMIC, or is nested in such a list.
+ * - The list is atomic: it begins with HF_OP_ATOMIC, or is nested in such a list. The leader adds that op to a
+ *   transaction with a write that Redis lacks, because it must know before it runs the SQL (shard/tables/nested.c).
+ * - Such a write appears only while the list is applied: in a script, or as a fence around the list.
  * - The client could not prevent the error (hf_apply_ctx.is_refused, R164).
  *
  * A transaction that exceeds apply-memory is undone as a whole, like any request (command/budget.h).
@@ -80,23 +82,16 @@ static bool take_command(struct cursor *c, struct hf_args *words)
     return true;
 }
 
-/* Room for a count that is known later. */
-static size_t put_count(struct hf_plan *plan)
-{
-    hf_buf_put_u32(&plan->payload, 0);
-    return plan->payload.len - 4;
-}
-
-static void set_count(struct hf_plan *plan, size_t mark, uint32_t n)
-{
-    hf_store_u32(plan->payload.data + mark, n);
-}
-
 /* ---- the atomic mode ----------------------------------------------------------------------------- */
 
 static bool is_atomic_command(const struct hf_args *words)
 {
     return words->n == 1 && hf_arg_is(words, 0, "hf.atomic");
+}
+
+static struct hf_args without_carrier(struct hf_args words)
+{
+    return words.n > 2 && hf_arg_is(&words, 0, HF_COMMAND_IN) ? (struct hf_args){words.at + 2, words.n - 2} : words;
 }
 
 static void put_atomic(struct hf_plan *plan, bool has_reply)
@@ -118,6 +113,28 @@ static void apply_atomic(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     (void)cx;
     if (hf_read_u8(in) != 0)
         hf_reply_ok(out);
+}
+
+static bool is_not_own_write(void *is_found, const struct hf_args *words)
+{
+    struct hf_args command = without_carrier(*words);
+    struct hf_reply none = {.discard = true};
+    const struct hf_command *row;
+
+    if (memchr(command.at[0].ptr, '.', command.at[0].len) == NULL) /* spares the commands of Redis a second lookup */
+        return true;
+    row = hf_command_resolve(&command, &none);
+    *(bool *)is_found = row != NULL && hf_is_own_write(row);
+    return !*(bool *)is_found;
+}
+
+static bool has_own_write(const struct hf_plan *plan, const struct hf_args *args)
+{
+    bool is_found = false;
+
+    if (plan->cluster_level >= HF_LEVEL_WHOLE)
+        hf_command_by_op(plan->op)->visit(args, &(struct hf_inside){.data = &is_found, .on_command = is_not_own_write});
+    return is_found;
 }
 
 static bool find_irreversible(void *name, const struct hf_command *row, const struct hf_args *args)
@@ -163,26 +180,35 @@ static const char *name_of_words(struct hf_args words)
     struct hf_reply none = {.discard = true};
     const struct hf_command *row;
 
-    if (words.n > 2 && hf_arg_is(&words, 0, HF_COMMAND_IN))
-        words = (struct hf_args){words.at + 2, words.n - 2};
+    words = without_carrier(words);
     row = hf_command_resolve(&words, &none);
     if (row == NULL)
         row = hf_command_find(words.at[0]);
     return row != NULL ? row->name : "unknown";
 }
 
+/* Reads a planned `command`, without its carrier. Returns the op, and the payload in *in. */
+static uint16_t read_planned(struct hf_reader *command, struct hf_reader *in)
+{
+    uint16_t op = hf_read_u16(command);
+    struct hf_reader rest;
+
+    *in = hf_reader(hf_read_slice(command));
+    if (op != HF_OP_IN)
+        return op;
+    (void)hf_carrier_read(in);
+    rest = *in;
+    return read_planned(&rest, in);
+}
+
 /* Returns the name of a planned `command` that has been applied, and is therefore well-formed. */
 static const char *name_of_planned(struct hf_reader command)
 {
-    uint16_t op = hf_read_u16(&command);
-    struct hf_reader in = hf_reader(hf_read_slice(&command));
+    struct hf_reader in;
+    uint16_t op = read_planned(&command, &in);
     const struct hf_command *row = hf_command_by_op(op);
     struct hf_slice name;
 
-    if (op == HF_OP_IN) {
-        (void)hf_carrier_read(&in);
-        return name_of_planned(in);
-    }
     if (op != HF_OP_READ)
         return row == NULL ? "unknown" : row->stands_for != NULL ? row->stands_for : row->name;
     (void)hf_read_u32(&in);
@@ -200,9 +226,29 @@ static const char *name_of_planned(struct hf_reader command)
 struct list {
     uint32_t allow; /* enum hf_nest_allow */
     const char *outer;
-    uint32_t n; /* of the client's commands so far */
+    uint32_t n;  /* of the client's commands so far */
+    size_t mark; /* of the count in the payload */
     bool is_atomic;
+    bool has_mute; /* it begins with an HF_OP_ATOMIC that is not one of the client's commands */
 };
+
+/* The cursor is at the first command, if there is one. */
+static void begin_plan(struct hf_plan *plan, struct list *list, struct cursor c, bool is_whole)
+{
+    struct hf_args first;
+
+    list->mark = plan->payload.len;
+    hf_buf_put_u32(&plan->payload, 0);
+    list->has_mute |= is_whole && !(take_command(&c, &first) && is_atomic_command(&first));
+    list->is_atomic = list->has_mute;
+    if (list->has_mute)
+        put_atomic(plan, false);
+}
+
+static void end_plan(struct hf_plan *plan, const struct list *list)
+{
+    hf_store_u32(plan->payload.data + list->mark, list->n + list->has_mute);
+}
 
 static int plan_next(struct hf_plan *plan, struct list *list, const struct hf_args *words)
 {
@@ -277,31 +323,60 @@ static void drop_replies(struct hf_reply *out, size_t from, size_t to)
     out->buf.len -= to - from;
 }
 
-/* The reply of the last command begins at `at`. */
-static bool must_undo(const struct hf_apply_ctx *cx, const struct hf_reply *out, size_t at)
+/* Reports whether a write that Redis lacks may yet make this list atomic. */
+static bool may_turn_atomic(const struct hf_apply_ctx *cx, struct hf_reader list, uint32_t n)
 {
-    if (cx->is_atomic)
-        return out->buf.len > at && out->buf.data[at] == HF_REPLY_ERROR;
-    return cx->is_refused && !cx->is_irreversible;
+    bool is_possible = hf_has_own_write(cx);
+
+    for (struct hf_reader payload; n > 0 && !is_possible && !list.failed; n--) {
+        uint16_t op = read_planned(&list, &payload);
+
+        is_possible = op == HF_OP_EVAL || op == HF_OP_EVALSHA || op == HF_OP_FCALL;
+    }
+    return is_possible && hf_store_level(cx->store) >= HF_LEVEL_WHOLE;
 }
 
-/* Returns false after the command that ends the list, and leaves only its error at the start. */
-static bool apply_commands(struct hf_apply_ctx *cx, struct hf_reader *in, uint32_t n, bool has_savepoint,
+/* What undoes a list. */
+enum undoing {
+    UNDONE_NEVER,
+    UNDONE_IF_REFUSED,
+    UNDONE_BY_ERRORS, /* if the list is or turns atomic; otherwise if refused */
+};
+
+/* The command whose error ends a list. */
+struct failure {
+    uint32_t number; /* from 1; 0 = none */
+    struct hf_reader command;
+    size_t from, to; /* its reply */
+};
+
+/* Returns false if the list must be undone, and then leaves only the error at the start. */
+static bool apply_commands(struct hf_apply_ctx *cx, struct hf_reader *in, uint32_t n, enum undoing undoing,
                            struct hf_reply *out)
 {
     size_t start = out->buf.len;
+    struct failure first = {0};
 
     hf_reply_array(out, n);
     for (uint32_t i = 0; i < n && !in->failed; i++) {
-        struct hf_reader command = *in;
-        size_t at = out->buf.len;
+        struct failure last = {.number = i + 1, .command = *in, .from = out->buf.len};
+        bool is_whole;
 
-        apply_next(cx, in, at - start, out);
-        if (in->failed || !has_savepoint || !must_undo(cx, out, at))
+        apply_next(cx, in, last.from - start, out);
+        last.to = out->buf.len;
+        if (in->failed || undoing == UNDONE_NEVER)
             continue;
-        drop_replies(out, start, at);
-        if (cx->is_atomic)
-            name_failure(out, start, i + 1, name_of_planned(command));
+        if (first.number == 0 && last.to > last.from && out->buf.data[last.from] == HF_REPLY_ERROR)
+            first = last;
+        is_whole = undoing == UNDONE_BY_ERRORS && (cx->is_atomic || (hf_has_own_write(cx) && !cx->is_irreversible));
+        if (is_whole ? first.number == 0 : !cx->is_refused || cx->is_irreversible)
+            continue;
+        if (is_whole)
+            last = first;
+        out->buf.len = last.to;
+        drop_replies(out, start, last.from);
+        if (is_whole)
+            name_failure(out, start, last.number, name_of_planned(last.command));
         while (++i < n && !in->failed)
             hf_skip_nested(in);
         return false;
@@ -314,18 +389,19 @@ static bool apply_all(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
 {
     bool was_atomic = cx->is_atomic, was_irreversible = cx->is_irreversible;
     uint32_t n = begin_list(cx, in);
-    bool has_savepoint = cx->is_atomic || may_be_refused(cx), is_kept;
-    struct hf_savepoint saved = has_savepoint ? hf_apply_save(cx) : (struct hf_savepoint){0};
-    struct hf_reply own = {0}; /* in an atomic list, the replies decide on every node, even those of reads (R163) */
+    bool heeds_errors = cx->is_atomic || may_turn_atomic(cx, *in, n), is_kept;
+    enum undoing undoing = heeds_errors ? UNDONE_BY_ERRORS : may_be_refused(cx) ? UNDONE_IF_REFUSED : UNDONE_NEVER;
+    struct hf_savepoint saved = undoing != UNDONE_NEVER ? hf_apply_save(cx) : (struct hf_savepoint){0};
+    struct hf_reply own = {0}; /* with heeds_errors, the replies decide on every node, even those of reads (R163) */
     struct hf_claim *claim = out->claim;
 
     cx->is_irreversible = false;
-    out->claim = cx->is_atomic ? NULL : claim;
-    is_kept = apply_commands(cx, in, n, has_savepoint, out->discard && cx->is_atomic ? &own : out);
+    out->claim = heeds_errors ? NULL : claim;
+    is_kept = apply_commands(cx, in, n, undoing, out->discard && heeds_errors ? &own : out);
     out->claim = claim;
     if (!is_kept)
         hf_apply_undo(cx, &saved);
-    else if (has_savepoint)
+    else if (undoing != UNDONE_NEVER)
         hf_apply_keep(cx);
     cx->is_refused = cx->is_refused && !is_kept;
     cx->is_irreversible |= was_irreversible;
@@ -350,7 +426,6 @@ static int plan_exec(struct hf_plan *plan, const struct hf_args *args)
     struct list list = {.allow = HF_NEST_READS | HF_NEST_WRAPPERS | HF_NEST_REFUSALS | HF_NEST_IN, .outer = "exec"};
     int64_t n, version;
     struct hf_args words;
-    size_t mark;
 
     if (!take_number(&c, 0, HF_TXN_COMPARES_MAX, &n))
         return hf_plan_refuse(plan, ERR_EXEC);
@@ -363,14 +438,14 @@ static int plan_exec(struct hf_plan *plan, const struct hf_args *args)
             return hf_plan_refuse(plan, ERR_EXEC);
         hf_plan_put_int64(plan, version);
     }
-    mark = put_count(plan);
+    begin_plan(plan, &list, c, has_own_write(plan, args));
     while (words_left(&c) > 0) {
         if (list.n == HF_TXN_COMMANDS_MAX || !take_command(&c, &words))
             return hf_plan_refuse(plan, ERR_EXEC);
         if (plan_next(plan, &list, &words) != 0)
             return -1;
     }
-    set_count(plan, mark, list.n);
+    end_plan(plan, &list);
     return list.is_atomic ? check_reversible(plan, args) : 0;
 }
 
@@ -426,7 +501,8 @@ static void apply_exec(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     if (!is_unchanged) {
         skip_all(in);
         hf_reply_null_array(out);
-    } else if (!apply_all(cx, in, out) && !out->discard && !is_atomic) {
+    } else if (!apply_all(cx, in, out) && !out->discard && !is_atomic &&
+               !(hf_store_level(cx->store) >= HF_LEVEL_WHOLE && hf_has_own_write(cx))) {
         struct hf_buf text = {0};
 
         hf_buf_printf(&text, HF_ERR_EXEC_REFUSED);
@@ -553,7 +629,7 @@ static int refuse_txn(struct hf_plan *plan, const struct cursor *c, const char *
     return -1;
 }
 
-static int plan_compares(struct hf_plan *plan, struct cursor *c)
+static int plan_compares(struct hf_plan *plan, struct cursor *c, bool *has_fence)
 {
     struct compare compare;
     const char *problem;
@@ -567,6 +643,7 @@ static int plan_compares(struct hf_plan *plan, struct cursor *c)
         if (problem != NULL)
             return refuse_txn(plan, c, problem);
         put_compare(plan, &compare);
+        *has_fence |= compare.kind == COMPARE_LOCK;
     }
     return 0;
 }
@@ -574,27 +651,27 @@ static int plan_compares(struct hf_plan *plan, struct cursor *c)
 struct branches {
     int64_t n_left;     /* how many commands there may still be */
     bool has_keyword;   /* ATOMIC */
-    bool is_any_atomic; /* by the keyword or by HF.ATOMIC */
+    bool is_whole;      /* it has a fence or another write that Redis lacks */
+    bool is_any_atomic; /* by either of these, or by HF.ATOMIC */
 };
 
 static int plan_branch(struct hf_plan *plan, struct cursor *c, struct branches *b)
 {
-    struct list list = {.allow = HF_NEST_READS | HF_NEST_WRAPPERS, .outer = "hf.txn", .is_atomic = b->has_keyword};
+    struct list list = {.allow = HF_NEST_READS | HF_NEST_WRAPPERS, .outer = "hf.txn", .has_mute = b->has_keyword};
     struct hf_args words;
     int64_t n;
 
     if (!take_number(c, 0, b->n_left, &n))
         return refuse_txn(plan, c, "THEN and ELSE must be followed by the number of commands, at most 65535 together");
     b->n_left -= n;
-    hf_buf_put_u32(&plan->payload, (uint32_t)n + b->has_keyword);
-    if (b->has_keyword)
-        put_atomic(plan, false);
+    begin_plan(plan, &list, *c, b->is_whole);
     for (; n > 0; n--) {
         if (!take_command(c, &words))
             return refuse_txn(plan, c, ERR_COMMAND);
         if (plan_next(plan, &list, &words) != 0)
             return -1;
     }
+    end_plan(plan, &list);
     b->is_any_atomic |= list.is_atomic;
     return 0;
 }
@@ -604,10 +681,12 @@ static int plan_txn(struct hf_plan *plan, const struct hf_args *args)
 {
     struct cursor c = {args, 1};
     struct branches b = {.n_left = HF_TXN_COMMANDS_MAX, .has_keyword = take_word(&c, "ATOMIC")};
-    int rc = plan_compares(plan, &c);
+    bool has_fence = false;
+    int rc = plan_compares(plan, &c, &has_fence);
 
     if (rc != 0)
         return rc;
+    b.is_whole = has_fence ? plan->cluster_level >= HF_LEVEL_WHOLE : has_own_write(plan, args);
     if (!take_word(&c, "THEN"))
         return refuse_txn(plan, &c, "THEN was expected");
     rc = plan_branch(plan, &c, &b);
@@ -826,8 +905,8 @@ const struct hf_command hf_commands_txn[] = {
         .plan = plan_atomic,
         .apply = apply_atomic,
         .doc = {.group = HF_GROUP_TRANSACTIONS,
-                .summary = "As the first command after MULTI, makes any error undo the whole transaction. EXEC then "
-                           "returns an EXECABORT error that names the command and its error.",
+                .summary = "As the first command after MULTI, makes any error undo the whole transaction, even if "
+                           "it has only commands of Redis.",
                 .since = "0.4.0",
                 .complexity = "O(1)",
                 .args = ""},
@@ -847,7 +926,8 @@ const struct hf_command hf_commands_txn[] = {
                            "one transaction. Returns 1 (THEN) or 0 (ELSE), the replies, and the revision, which is the "
                            "version of every key it wrote. A condition is VERSION key sign integer, VALUE key sign "
                            "value, EXISTS key, ABSENT key or LOCK key token; a sign is =, !=, < or >. Each command is "
-                           "preceded by its number of words. With ATOMIC, any error undoes the whole transaction.",
+                           "preceded by its number of words. With ATOMIC, a LOCK condition or a write that Redis "
+                           "lacks, any error undoes the whole transaction.",
                 .since = "0.1.0",
                 .complexity = "O(N) with N the number of conditions, and that of the commands",
                 .args = "[ATOMIC] [IF (conditions:integer condition:string...)] THEN (commands:integer (words:integer "

@@ -266,6 +266,8 @@ static void run_any(struct script_call *call, const struct hf_args *words, struc
     } else {
         uint64_t before = hf_store_work(w->store);
 
+        if (hf_is_own_write(row))
+            w->apply->own_revision = w->apply->revision;
         run_write(w, row, words, out);
         if (hf_reply_first_tag(hf_buf_slice(&out->buf)) != HF_REPLY_ERROR)
             note_write(call, words, hf_store_work(w->store) - before);
@@ -463,7 +465,32 @@ static bool run_with_rest(struct hf_apply_ctx *cx, struct script_call *call, str
     return false;
 }
 
-/* is_heard: somebody waits for the answer here; so this is the node whose log gets what the script says. */
+/* Clients and nodes send a command again after these errors. The list is part of the replicated semantics. */
+static bool invites_retry(struct hf_slice flat)
+{
+    static const char *const codes[] = {"TRYAGAIN", "NOLEADER", "OVERLOADED", "LOADING", "MISROUTED"};
+    struct hf_reader in = hf_reader(flat);
+    struct hf_slice text, code;
+
+    (void)hf_read_u8(&in);
+    text = hf_read_slice(&in);
+    (void)script_next_word(&text, &code);
+    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++)
+        if (hf_slice_eq(code, hf_slice_str(codes[i])))
+            return true;
+    return false;
+}
+
+/* Programs for Redis rely on the writes of a script that returns an error, such as the count of a failed login. After a
+ * refusal for lack of space, the error is probably that refusal, which promises that nothing has happened. */
+static bool keeps_writes(const struct world *w, const struct script_call *call, struct hf_slice error)
+{
+    return w->apply && w->level >= HF_LEVEL_WHOLE && call->has_returned && call->has_written &&
+           !hf_has_own_write(w->apply) && !w->apply->is_refused && !invites_retry(error);
+}
+
+/* Returns false if the script's writes must be undone. is_heard: somebody waits for the answer here; so this is the
+ * node whose log gets what the script says. */
 static bool run(struct world *w, const struct script_request *r, uint64_t seed, bool is_heard, bool *is_code_right,
                 struct hf_reply *out)
 {
@@ -502,6 +529,7 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
         is_answered = run_with_rest(w->sharing, &call, out);
     else
         is_answered = script_run(&call, w->is_in_entry, out);
+    is_answered = is_answered || keeps_writes(w, &call, hf_slice(out->buf.data + start, out->buf.len - start));
     /* The meter of a read may only have ended its trial. */
     if ((!charge_steps(w, call.steps) || !hf_store_charge(w->store, call.loading_steps)) && w->is_in_entry)
         call.exceeded = "apply-steps";

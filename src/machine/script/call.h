@@ -6,6 +6,7 @@
 #include "command/local_ops.h"
 #include "command/realm.h"
 #include "script/machine.h"
+#include "script/script.h"
 
 #define SCRIPT_ID_BYTES 20u
 #define ERR_NO_SCRIPT   "NOSCRIPT No matching script. Please use EVAL."
@@ -61,5 +62,9 @@ bool script_may_call(const struct script_user *user, struct hf_slice name, const
 
 /* Implements SCRIPT KILL and FUNCTION KILL. */
 void script_kill(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out);
+
+/* Visit the cached scripts without the flag no-writes, by their SHA-1, and the libraries, by their names. */
+void script_visit_writing(struct hf_store *store, hf_script_cb cb, void *data);
+void script_visit_libraries(struct hf_store *store, hf_script_cb cb, void *data);
 
 #endif

@@ -112,25 +112,37 @@ static bool keep_script(struct hf_apply_ctx *cx, const uint8_t *id, struct hf_sl
     return has_room;
 }
 
-struct loaded_visit {
+struct script_visit {
     hf_script_cb cb;
     void *data;
+    bool is_of_writing; /* instead of the loaded scripts, all that may write */
 };
 
-static bool visit_loaded(void *data, struct hf_slice name, struct hf_slice text)
-{
-    const struct loaded_visit *v = data;
-    char sha[2 * SCRIPT_ID_BYTES + 1];
+static bool says_no_writes(struct hf_slice script);
 
-    if (name.len != NAME_BYTES || text.len < BEFORE_BYTES || text.ptr[0] == 0)
+static bool visit_script(void *data, struct hf_slice name, struct hf_slice text)
+{
+    const struct script_visit *v = data;
+    char sha[2 * SCRIPT_ID_BYTES + 1];
+    struct hf_slice source;
+
+    if (name.len != NAME_BYTES || text.len < BEFORE_BYTES)
+        return true;
+    source = hf_slice(text.ptr + BEFORE_BYTES, text.len - BEFORE_BYTES);
+    if (v->is_of_writing ? says_no_writes(source) : text.ptr[0] == 0)
         return true;
     hf_format_hex(sha, name.ptr + 1, SCRIPT_ID_BYTES);
-    return v->cb(v->data, hf_slice_str(sha), hf_slice(text.ptr + BEFORE_BYTES, text.len - BEFORE_BYTES));
+    return v->cb(v->data, hf_slice_str(sha), source);
+}
+
+void script_visit_writing(struct hf_store *store, hf_script_cb cb, void *data)
+{
+    hf_store_script_visit(store, hf_slice("s", 1), visit_script, &(struct script_visit){cb, data, true});
 }
 
 void hf_script_visit_loaded(struct hf_store *store, hf_script_cb cb, void *data)
 {
-    hf_store_script_visit(store, hf_slice("s", 1), visit_loaded, &(struct loaded_visit){cb, data});
+    hf_store_script_visit(store, hf_slice("s", 1), visit_script, &(struct script_visit){cb, data, false});
 }
 
 /* ---- the first line -------------------------------------------------------------------------------- */
@@ -659,7 +671,7 @@ const struct hf_command hf_commands_script[] = {
      .only_reads = only_reads,
      .read = read_eval,
      .doc = {.group = HF_GROUP_SCRIPTING,
-             .summary = "Runs a Lua script as one transaction. If it ends with an error, its writes are undone.",
+             .summary = "Runs a Lua script as one transaction. If it raises an error, its writes are undone.",
              .since = "2.6.0",
              .complexity = COMPLEXITY,
              .args = EVAL_ARGS}},

@@ -90,6 +90,24 @@ static struct library read_library(struct hf_slice name, struct hf_slice text)
     return l;
 }
 
+struct library_visit {
+    hf_script_cb cb;
+    void *data;
+};
+
+static bool visit_library(void *data, struct hf_slice name, struct hf_slice text)
+{
+    const struct library_visit *v = data;
+    struct library l = read_library(name, text);
+
+    return v->cb(v->data, l.name, l.code);
+}
+
+void script_visit_libraries(struct hf_store *store, hf_script_cb cb, void *data)
+{
+    hf_store_script_visit(store, hf_slice("l", 1), visit_library, &(struct library_visit){cb, data});
+}
+
 /* Borrowed until a script or library changes. */
 static bool find_library(struct hf_store *store, struct hf_slice name, struct library *out)
 {
@@ -984,7 +1002,7 @@ const struct hf_command hf_commands_function[] = {
      .learn = learn,
      .read = read_fcall,
      DOC("7.0.0", "Depends on the function", FCALL_ARGS,
-         "Calls a library function as one transaction. If it ends with an error, its writes are undone.")},
+         "Calls a library function as one transaction. If it raises an error, its writes are undone.")},
     {.name = "fcall_ro",
      .level = HF_LEVEL_SCRIPTS,
      .arity = -3,

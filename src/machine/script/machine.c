@@ -629,7 +629,8 @@ static bool call_script(struct machine *m, const struct script_code *code)
     struct hf_buf *reply = &m->out->buf;
 
     (void)code;
-    if (lua_pcall(L, lua_gettop(L) - 1, 0, 0) == 0 && m->over == OVER_NOT)
+    m->call->has_returned = lua_pcall(L, lua_gettop(L) - 1, 0, 0) == 0 && m->over == OVER_NOT;
+    if (m->call->has_returned)
         return hf_reply_first_tag(hf_slice(reply->data + m->out_start, reply->len - m->out_start)) != HF_REPLY_ERROR;
     reply->len = m->out_start;
     if (m->over == OVER_NOT)

@@ -18,7 +18,7 @@ interpreter_lib = static_library('hf_interpreter', files('interpreter.c'),
   c_args: ['-ffp-contract=off', '-O2', '-fno-sanitize=all'], include_directories: inc,
   dependencies: lua_dep.partial_dependency(compile_args: true))
 script_lib = static_library('hf_script', files('api.c', 'call.c', 'chains.c', 'commands.c', 'core.c', 'costs.c', 'exact.c', 'format.c', 'functions.c',
-    'json.c', 'libc.c', 'machine.c', 'memory.c', 'msgpack.c', 'numbers.c', 'pack.c', 'pattern.c', 'probe.c', 'readers.c', 'rights.c',
+    'json.c', 'libc.c', 'machine.c', 'memory.c', 'msgpack.c', 'numbers.c', 'pack.c', 'pattern.c', 'probe.c', 'readers.c', 'returned.c', 'rights.c',
     'sandbox.c', 'search.c', 'spellings.c', 'value.c'),
   objects: interpreter_lib.extract_all_objects(recursive: false), c_args: '-ffp-contract=off', include_directories: inc,
   dependencies: [common_dep, types_dep, acl_dep, rdb_dep, lua_dep, dependency('libcrypto', version: '>=3.0')])

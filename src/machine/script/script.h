@@ -20,6 +20,9 @@ void hf_script_forget_readers(void);
 typedef bool (*hf_script_cb)(void *data, struct hf_slice sha, struct hf_slice source);
 void hf_script_visit_loaded(struct hf_store *store, hf_script_cb cb, void *data);
 
+/* The handler of HF.UPGRADE SCRIPTS. */
+void hf_script_read_returning(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
+
 /* Copies a row of hf_store_script_visit to another store. The rows of functions differ between a realm and the root, so
  * they are derived from their library. Returns false if there is no room. */
 bool hf_script_copy_row(struct hf_store *to, struct hf_slice name, struct hf_slice text);

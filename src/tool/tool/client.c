@@ -280,7 +280,8 @@ enum hf_tool_outcome hf_tool_classify(struct hf_tool *tool, const redisReply *re
         no_answer(tool);
         return HF_TOOL_MAYBE_EXECUTED;
     }
-    if (!hf_tool_is_error(reply, NULL) || !hf_reach_is_transient(reply->str))
+    if (!hf_tool_is_error(reply, NULL) ||
+        !(holdfast_may_have_happened(reply->str) || holdfast_is_worth_retrying(hf_tool_cause(reply))))
         return HF_TOOL_ANSWERED;
     SET_WHY(tool, "%s: %s", tool->link_server, reply->str);
     return holdfast_may_have_happened(reply->str) ? HF_TOOL_MAYBE_EXECUTED : HF_TOOL_NOT_EXECUTED;

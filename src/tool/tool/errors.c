@@ -1,6 +1,7 @@
 /* errors.c: prints the tool's errors, and recognizes those of a server. See tools.h. */
 #include "tool/tools.h"
 
+#include "command/nest.h"
 #include "tool/arguments.h"
 
 #include <holdfast/errors.h>
@@ -52,6 +53,15 @@ bool hf_tool_fail_once(int *exit, int code, const char *format, ...)
     hf_buf_free(&line);
     *exit = code;
     return false;
+}
+
+const char *hf_tool_cause(const redisReply *error)
+{
+    static const char failed[] = ") failed: ";
+    const char *at =
+        strncmp(error->str, HF_ERR_ATOMIC_START, strlen(HF_ERR_ATOMIC_START)) == 0 ? strstr(error->str, failed) : NULL;
+
+    return at ? at + strlen(failed) : error->str;
 }
 
 bool hf_tool_is_error(const redisReply *reply, const char *code)

@@ -204,6 +204,8 @@ void hf_tool_put_printable(struct hf_buf *out, struct hf_slice text);
 /* Whether the reply, which may be NULL, is an error that begins with the word or words in `code`. NULL matches any
  * error. */
 bool hf_tool_is_error(const redisReply *reply, const char *code);
+/* Returns the text of an error; for an undone transaction, that of its failed command. */
+const char *hf_tool_cause(const redisReply *error);
 
 /* ---- the terminal -------------------------------------------------------------------------------------- */
 

@@ -33,7 +33,8 @@ static void print_help(void)
            "Every member of every shard must be running the new release. If there is an archive, the command first\n"
            "completes it, and prints the last moment that the previous release can restore. After a failure or an\n"
            "interruption, run it again. A new cluster does not need it.\n\n"
-           "Before it asks for confirmation, it lists the users that will lose access to tables or topics.\n\n"
+           "Before it asks for confirmation, it lists the users that will lose access to tables or topics, and the\n"
+           "stored scripts that may rely on a returned error to undo their writes.\n\n"
            "      --yes                   do not ask for confirmation\n\n"
            "%s",
            hf_tool_options_help);
@@ -182,6 +183,63 @@ static redisReply *ask(struct upgrade *u, const struct hf_listed_node *node, con
     return reply;
 }
 
+/* The scripts of the root are in several shards, so `seen` has their lines. */
+static void print_script(const redisReply *script, struct hf_buf *seen)
+{
+    struct hf_slice tenant = hf_tool_bytes(hf_tool_at(script, 0));
+    const redisReply *number = hf_tool_at(script, 3);
+    struct hf_buf line = {0};
+
+    hf_tool_put_printable(&line, hf_tool_bytes(hf_tool_at(script, 1)));
+    hf_buf_put_u8(&line, ' ');
+    hf_tool_put_printable(&line, hf_tool_bytes(hf_tool_at(script, 2)));
+    hf_buf_printf(&line, "%s", tenant.len != 0 ? " of tenant " : "");
+    hf_tool_put_printable(&line, tenant);
+    hf_buf_printf(&line, " may return an error, in line %lld: ", number ? number->integer : 0);
+    hf_tool_put_printable(&line, hf_tool_bytes(hf_tool_at(script, 4)));
+    if (tenant.len != 0 || seen->len == 0 || !memmem(seen->data, seen->len, line.data, line.len))
+        hf_tool_error("warning: the %.*s", (int)line.len, (const char *)line.data);
+    if (tenant.len == 0)
+        hf_buf_put(seen, line.data, line.len);
+    hf_buf_free(&line);
+}
+
+/* Returns whether the shard has such scripts. */
+static bool print_scripts(struct upgrade *u, uint32_t shard, struct hf_buf *seen)
+{
+    long long cursor = 0;
+    bool has_any = false, is_sent;
+
+    do {
+        char command[64];
+        redisReply *reply;
+
+        snprintf(command, sizeof command, "HF.UPGRADE SCRIPTS %lld", cursor);
+        reply = ask(u, hf_listing_contact(u->listing, shard, NULL), command, &is_sent);
+        if (hf_tool_count(reply) != 2)
+            hf_tool_error("warning: cannot check the scripts of shard %" PRIu32 ": %s", shard, u->tool->client.why);
+        cursor = hf_tool_count(reply) == 2 ? hf_tool_at(reply, 0)->integer : 0;
+        for (size_t i = 0; i < hf_tool_count(hf_tool_at(reply, 1)); i++, has_any = true)
+            print_script(hf_tool_at(hf_tool_at(reply, 1), i), seen);
+        freeReplyObject(reply);
+    } while (cursor != 0);
+    return has_any;
+}
+
+static void warn_of_scripts(struct upgrade *u)
+{
+    struct hf_buf seen = {0};
+    bool has_any = false;
+
+    for (uint32_t k = 0; k < u->listing->n_shards; k++)
+        if (u->listing->shards[k].level < HF_LEVEL_WHOLE)
+            has_any |= print_scripts(u, k, &seen);
+    if (has_any)
+        hf_tool_error("a script that returns an error will keep its writes, as in Redis; where they must be undone, "
+                      "first raise the error instead, as in: error(redis.error_reply('EMPTY sold out'))");
+    hf_buf_free(&seen);
+}
+
 static redisReply *ask_archive(struct upgrade *u, const char *command)
 {
     bool is_sent;
@@ -304,6 +362,7 @@ static int finalize(struct upgrade *u, bool is_sure)
         if (!are_all_upgraded(u))
             return fail(u, HF_TOOL_FAILED);
         warn_of_losses(u);
+        warn_of_scripts(u);
         if ((!is_sure &&
              !hf_tool_confirm("Afterwards, no node can return to the previous release. Type yes:", "yes")) ||
             (!u->has_begun && !complete_archive(u)))

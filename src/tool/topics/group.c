@@ -4,6 +4,7 @@
 #include "base/util.h"
 #include "batch/gaps.h"
 
+#include <holdfast/errors.h>
 #include <stdlib.h>
 
 #define GAP_STEP INT64_C(1000000000000) /* the gap that a restore leaves in offsets ends at a multiple of this */
@@ -196,7 +197,8 @@ static int reset_to_time(struct call *c)
     }
     offsets = hf_tool_take_reply(&r->request);
     code = move_offsets(c, offsets, false);
-    if (code == HF_TOOL_OK && hf_tool_is_error(r->replies[0], "CROSSSLOT"))
+    if (code == HF_TOOL_OK && hf_tool_is_error(r->replies[0], NULL) &&
+        holdfast_error_is(hf_tool_cause(r->replies[0]), "CROSSSLOT"))
         code = move_offsets(c, offsets, true);
     freeReplyObject(offsets);
     if (code == HF_TOOL_OK)

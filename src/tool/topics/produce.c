@@ -4,8 +4,11 @@
 
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/nest.h"
 
+#include <holdfast/errors.h>
 #include <inttypes.h>
+#include <stdlib.h>
 
 #define BATCH_RECORDS_MAX 500u /* a session stores replies of up to 16 KiB */
 #define BATCH_BYTES_SOFT  (512u << 10)
@@ -153,17 +156,29 @@ static void take_result(struct record *record, const redisReply *result)
     record->is_sent = true;
     record->partition = topics_int(hf_tool_at(result, 0));
     record->offset = topics_int(hf_tool_at(result, 1));
-    record->error = hf_tool_is_error(result, NULL) ? hf_strdup(result->str) : NULL;
+    record->error = hf_tool_is_error(result, NULL) ? hf_strdup(hf_tool_cause(result)) : NULL;
 }
 
-/* Sends those of these records that have no result. Sets *refusal to the error of a transaction, or to NULL. */
-static int send_records(struct producer *p, uint32_t first, uint32_t end, const redisReply **refusal)
+/* Returns the position of the record whose own error has undone its transaction, or -1. */
+static long refused_position(const redisReply *reply)
+{
+    const char *cause = hf_tool_cause(reply);
+
+    if (cause == reply->str || holdfast_error_is(cause, "NOSPACE") || holdfast_error_is(cause, "OOM"))
+        return -1;
+    return strtol(reply->str + strlen(HF_ERR_ATOMIC_START), NULL, 10) - 1;
+}
+
+/* Sends those of these records that have no result. Sets *refusal to the error of a transaction, or to NULL, and
+ * *are_undone if records must be sent again without a refused one. */
+static int send_once(struct producer *p, uint32_t first, uint32_t end, const redisReply **refusal, bool *are_undone)
 {
     struct topics_request *r = &p->request;
     int code = p->session == 0 ? open_session(p) : HF_TOOL_OK;
     int64_t acknowledged = p->sequence + 1;
 
     *refusal = NULL;
+    *are_undone = false;
     if (code != HF_TOOL_OK)
         return code;
     for (uint32_t i = first; i < end; i++)
@@ -175,12 +190,29 @@ static int send_records(struct producer *p, uint32_t first, uint32_t end, const 
     for (struct record *record = &p->records[first]; record < p->records + end; record++) {
         const redisReply *reply = record->is_sent ? NULL : r->replies[record->command];
 
-        if (reply && !hf_tool_is_error(reply, NULL))
+        if (reply && !hf_tool_is_error(reply, NULL)) {
             take_result(record, hf_tool_at(hf_tool_at(reply, 1), record->position));
-        else if (reply)
+        } else if (reply && (code != HF_TOOL_OK || refused_position(reply) < 0)) {
             *refusal = reply;
+        } else if (reply && refused_position(reply) == (long)record->position) {
+            take_result(record, reply);
+        } else if (reply) {
+            *are_undone = true;
+            continue; /* the session has this reply, so no attempt has appended the record */
+        }
         p->is_uncertain |= !record->is_sent && r->request.is_uncertain[record->command];
     }
+    return code;
+}
+
+static int send_records(struct producer *p, uint32_t first, uint32_t end, const redisReply **refusal)
+{
+    bool are_undone;
+    int code;
+
+    do
+        code = send_once(p, first, end, refusal, &are_undone);
+    while (code == HF_TOOL_OK && are_undone && !*refusal);
     return code;
 }
 

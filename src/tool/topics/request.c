@@ -101,5 +101,5 @@ void topics_gaps(const redisReply *partition, struct hf_buf *out)
 
 int topics_check(const redisReply *reply)
 {
-    return hf_tool_is_error(reply, NULL) ? hf_tool_fail(HF_TOOL_FAILED, "%s", reply->str) : HF_TOOL_OK;
+    return hf_tool_is_error(reply, NULL) ? hf_tool_fail(HF_TOOL_FAILED, "%s", hf_tool_cause(reply)) : HF_TOOL_OK;
 }

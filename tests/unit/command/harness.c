@@ -628,6 +628,7 @@ static struct hf_slice run_row(struct harness *h, const struct hf_command *cmd, 
         struct hf_entry_writer w = {0};
         bool is_added;
 
+        h->plan.cluster_level = hf_store_level(h->store);
         if (hf_command_plan(cmd, &h->plan, args) != 0)
             return hf_buf_slice(&out->buf);
         hf_entry_begin(&w);
