@@ -91,9 +91,10 @@ def test_a_refused_request_has_no_effect_on_any_node_or_in_a_replay():
                     ("HF.TXN", "THEN", 10, *(word for command in setbits(10) for word in (4, *command))),
                     ("SQL.EXEC", f"{numbers(10)} INSERT INTO visits SELECT i FROM n")]
         for request in requests:
+            load = [] if "." in request[0] else [("FUNCTION", "LOAD", library)]  # an atomic transaction refuses it
             with unchanged(leader):
                 for reply in (pipeline(conn, request)[0],
-                              multi(conn, [("DEL", "old:0"), ("FUNCTION", "LOAD", library), request, ("INCR", "n")]),
+                              multi(conn, [("DEL", "old:0"), *load, request, ("INCR", "n")]),
                               multi(conn, [("HF.ATOMIC",), ("EXPIRE", "old:1", 1000), request])):
                     assert is_refused(reply), (request[0], str(reply)[:300])
         with unchanged(leader):

@@ -207,8 +207,9 @@ def test_only_the_path_selects_a_database():
 
     s = Stream(node)
     s.headers["X-Namespace"] = "acme"
-    assert refusal(s.sql, "SELECT * FROM whose") == (200, "SQLITE_ERROR")
-    s.prefix = "/db/default"
+    for s.prefix in "", "/db/default":
+        assert refusal(s.sql, "SELECT * FROM whose") == (400, "PROTOCOL_ERROR")
+    s.prefix = "/db/acme"
     assert s.sql("SELECT 1") == [["1"]]
     node.call("ACL", "SETUSER", "tenant", "on", ">secret", "~{acme}:*", "+@read", "+@write")
     assert Stream(node, "tenant:secret", "/db/acme").fetch("/dump")[0] == 200

@@ -100,7 +100,7 @@ def test_what_is_undone_is_told_to_nobody():
         waiting.send("BLPOP", "queue", 0)
         wait_for("the client to stand in line", lambda: c.leader().counter("dispatch_waiting") == 1)
         client = c.nodes[2].conn()
-        for end in "error('no')", "return redis.error_reply('NO no')", "while true do end":
+        for end in "error('no')", "error(redis.error_reply('NO no'))", "while true do end":
             try:
                 client.call("EVAL", f"redis.call('SET', 'k', 1) redis.call('PUBLISH', 'news', 'x') "
                                     f"redis.call('RPUSH', 'queue', 'x') {end}", 0)

@@ -7,7 +7,7 @@ from archives import Directory, start_archive, wait_archived
 from harness import HOLDFASTD, Cluster, at, run_tests, tool, wait_for
 from hrana_wire import Stream, execute
 from releases import level, old_server
-from replies import error_of, new_user, outcome, pipeline, rows
+from replies import aborts, error_of, multi, new_user, outcome, pipeline, rows
 from shards import Sharded
 
 INCR = "return redis.call('INCR', KEYS[1])"
@@ -62,9 +62,9 @@ def check_calls(c, conn):
         assert reply[0] < 500 and "rolled back" in str(reply), reply
 
     good, bad = insert(("FCALL", "f", 1, "n")), insert(("FCALL", "f", 1, "n"), ("FCALL", "absent", 0))
-    assert str(pipeline(conn, ["MULTI"], ["HF.ATOMIC"], good, bad, ["EXEC"])[-1]).startswith("EXECABORT")
+    assert str(pipeline(conn, ["MULTI"], good, bad, ["EXEC"])[-1]).startswith("EXECABORT")
     assert state(conn) == ([[3]], b"3")
-    pipeline(conn, ["MULTI"], ["SELECT", 1], good, bad, ["SELECT", 0], ["EXEC"])
+    pipeline(conn, ["MULTI"], ["SELECT", 1], good, ["SELECT", 0], ["EXEC"])
     assert state(conn) == ([[4]], b"4")
 
 
@@ -74,7 +74,7 @@ def check_permissions(c, conn):
     hidden = ("EVAL", "redis.call('INCR', 'secret')", 0)
     for words in ("FCALL", "f", 1, "n"), ("EVAL", INCR, 1, "secret"), ("EVAL", "redis.call('DEL', 'n')", 0), hidden:
         undone(clerk, "NOPERM", words)
-    assert str(pipeline(clerk, ["MULTI"], insert(hidden), ["EXEC"])[-1][0]).startswith("NOPERM")
+    assert "failed: NOPERM" in str(pipeline(clerk, ["MULTI"], insert(hidden), ["EXEC"])[-1])
 
 
 def check_budgets(conn):
@@ -87,8 +87,8 @@ def check_budgets(conn):
     slow = ("EVAL", "for i = 1, 400000 do end", 0)
     assert all(isinstance(reply, list) for reply in pipeline(conn, *[insert(slow, slow)] * 5))
     undone(conn, TOO_LONG, slow, slow, slow)
-    replies = pipeline(conn, ["MULTI"], *[insert(slow)] * 3, slow, ["EXEC"])[-1]
-    assert [str(reply).startswith(TOO_LONG) for reply in replies] == [False, False, True, False], replies
+    aborts(multi(conn, *[insert(slow)] * 3), 3, "sql.exec", TOO_LONG)
+    assert len(multi(conn, *[insert(slow)] * 2, slow)) == 3
     undone(conn, TOO_LONG, *[("EVAL", "return", 0)] * 1000)
     conn.call("FUNCTION", "LOAD", f"#!lua name=slow\n{slow[1]} redis.register_function('g', function() end)")
     undone(conn, TOO_LONG, *[("FCALL", "g", 0)] * 4)

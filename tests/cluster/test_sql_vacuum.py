@@ -106,7 +106,7 @@ def test_vacuum_is_refused_where_it_cannot_run():
         load(node, 10)
         assert error_of(node, "SQL.QUERY", "VACUUM").startswith("SQLITE_READONLY")
         assert "holdfast export" in error_of(node, "SQL.EXEC", "VACUUM INTO 'copy.db'")
-        assert "inside MULTI" in str(pipeline(node.conn(), ["MULTI"], ["SQL.EXEC", "VACUUM"], ["EXEC"])[2][0])
+        assert "inside MULTI" in str(pipeline(node.conn(), ["MULTI"], ["SQL.EXEC", "VACUUM"], ["EXEC"])[2])
         stream = Stream(node)
         assert refusal(stream.call, execute("BEGIN"), execute("VACUUM"), execute("COMMIT")) == (200, "SQLITE_ERROR")
         assert refusal(stream.call, *map(execute, ["DELETE FROM kept", "VACUUM", "BEGIN"])) == (200, "SQLITE_ERROR")

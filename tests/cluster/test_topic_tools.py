@@ -45,6 +45,10 @@ def check_topics(tool):
     assert tool("produce orders --partition 2 -v", b"a\nb\nc\n") == b"2\t0\n2\t1\n2\t2\n"
     assert "--yes" in tool("topic trim orders 2 1", code=2)
     assert tool("topic trim orders 2 1 --yes") == b"1\n"
+    tool("cli HF.GROUP COMMIT late orders 2 0")
+    assert "offsets 0 to 0 have been deleted" in tool("consume orders --group late", code=1)
+    assert tool("consume orders --group late") == b""
+    tool("cli HF.GROUP DELETE late")
     described = tool.json("topic describe orders")
     assert [(p["first"], p["end"]) for p in described["partitions"]] == [(0, 0), (0, 0), (1, 3)]
     assert [(s["setting"], s["value"]) for s in described["settings"] if s["source"] == "topic"] == [

@@ -85,12 +85,21 @@ def check_scripts(conn, token):
     assert totals(conn)[0] == 7
 
 
+def check_comparisons(conn):
+    for stored, sign, given, is_true in ((99, ">", 100, 0), (99, "<", 100, 1), (-5, "<", -3, 1), ("9.5", "<", 10, 1),
+                                         ("1.10", ">", "1.1", 0), ("1.10", "=", "1.1", 0), ("1e5", "<", "2e3", 1),
+                                         ("99a", ">", 100, 1), (2**64 + 1, ">", 2**64, 1), ("", "<", 0, 1)):
+        conn.call("SET", "balance", stored)
+        assert conn.call("HF.TXN", "IF", 1, "VALUE", "balance", sign, given, "THEN", 0)[0] == is_true, stored
+
+
 def test_errors_undo_what_redis_lacks():
     with Cluster() as c:
         conn = c.prevent_elections().followers()[0].conn()
         token = prepare(conn)
         check_transactions(conn, token)
         check_scripts(conn, token)
+        check_comparisons(conn)
         c.same_digest()
         c.nodes[0].kill()
         c.nodes[0].start().wait_ready()

@@ -65,9 +65,9 @@ defect("txn-runs-both-branches", "I2", "HF.TXN runs both branches",
 # ---- locks ---------------------------------------------------------------------------------------------------
 
 defect("fence-ignores-the-token", "R1", "HF.FENCED does not look at the token",
-       (LOCK, "    if (is_held && row.version == token) {\n        hf_apply_nested",
+       (LOCK, "    if (is_held && row.version == token) {\n        cx->own_revision",
         "    if ((is_held && (row.version == token || $fence-ignores-the-token)) ||\n"
-        "        (!is_held && $fence-without-a-holder)) {\n        hf_apply_nested"),
+        "        (!is_held && $fence-without-a-holder)) {\n        cx->own_revision"),
        case="schedules test_r01_a_lock_has_one_holder_and_one_token",
        jepsen="--workload lock --faults pause")
 

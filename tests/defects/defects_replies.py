@@ -7,8 +7,8 @@ defect("smaller-holder-waits-too", "R835", "the largest holder of memory for rep
        case="unit_dispatch test_r835_the_largest_holder_is_refused_first")
 
 defect("pool-decides-a-transaction", "R836", "an atomic transaction continues on the node that refuses its reply",
-       ("src/machine/coord/txn.c", "cx->is_atomic ? NULL : claim;",
-        "cx->is_atomic && !$pool-decides-a-transaction ? NULL : claim;"),
+       ("src/machine/coord/txn.c", "heeds_errors ? NULL : claim;",
+        "heeds_errors && !$pool-decides-a-transaction ? NULL : claim;"),
        case="cluster/reply_memory test_r836_a_discarded_reply_changes_no_result")
 
 defect("pool-changes-the-steps", "R836", "the node that refuses a reply counts fewer steps",

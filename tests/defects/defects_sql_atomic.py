@@ -19,11 +19,11 @@ defect("half-of-the-commands", "R137", "the rows of hf_commands before a failed 
        case="schedules test_a_failed_command_undoes_the_row_and_the_other_commands")
 
 defect("followers-skip-atomic-reads", "R163", "only the leader notices that a read has failed in an atomic transaction",
-       ("src/machine/coord/txn.c", "out->discard && cx->is_atomic ? &own : out",
-        "out->discard && cx->is_atomic && !$followers-skip-atomic-reads ? &own : out"),
+       ("src/machine/coord/txn.c", "out->discard && heeds_errors ? &own : out",
+        "out->discard && heeds_errors && !$followers-skip-atomic-reads ? &own : out"),
        case="schedules test_r163_a_failed_read_undoes_an_atomic_transaction_on_all_nodes")
 
-defect("event-without-row", "R164", "maxmemory in a trigger leaves the other commands of a transaction in effect",
-       ("src/machine/coord/txn.c", "cx->is_atomic || may_be_refused(cx)",
-        "cx->is_atomic || (may_be_refused(cx) && !$event-without-row)"),
+defect("event-without-row", "R164", "maxmemory in a script leaves the other commands of a transaction in effect",
+       ("src/machine/coord/txn.c", "!cx->is_refused || cx->is_irreversible",
+        "!cx->is_refused || cx->is_irreversible || $event-without-row"),
        case="schedules test_r164_maxmemory_in_a_trigger_refuses_a_plain_transaction")

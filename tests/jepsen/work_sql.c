@@ -448,7 +448,7 @@ static void put_failure(struct hj_client *c, struct atomic *a)
     const char *tag = c->cluster->o->tag;
     struct hj_sql t = {0};
 
-    switch (hf_prng_below(&c->rng, 4)) {
+    switch (c->cluster->o->omits_atomic ? 3 : hf_prng_below(&c->rng, 4)) {
     case 0:
         hj_sql_add(&t, "INSERT INTO \"ledger%s\" VALUES (0, 0)", tag);
         put_sql(c, a, "", t.statements[0]);
@@ -470,7 +470,9 @@ static void put_failure(struct hj_client *c, struct atomic *a)
 /* A third of these have a failing command in place of the debit, so any effect of theirs changes the total. */
 static enum hj_fate transfer_atomically(struct hj_client *c, unsigned from, unsigned to, int64_t amount)
 {
-    bool has_mode = !c->cluster->o->omits_atomic, is_credit_first = hf_prng_below(&c->rng, 4) != 0;
+    /* A row or a record makes the transaction atomic by itself. */
+    bool has_mode = !c->cluster->o->omits_atomic && (is_key_account(to) || hf_prng_below(&c->rng, 4) == 0);
+    bool is_credit_first = hf_prng_below(&c->rng, 4) != 0;
     struct atomic a = {.is_multi = hf_prng_below(&c->rng, 2)};
     struct hf_buf text = {0};
     enum hj_fate fate;
@@ -506,6 +508,8 @@ void hj_step_ledger(struct hj_shared *s, struct hj_client *c)
         return;
     }
     if (hf_prng_below(&c->rng, s->o->uses_extension ? 5 : 2) == 1) {
+        if (s->o->omits_atomic) /* only a transaction of keys can be partial */
+            to = ROW_ACCOUNTS + (from == ROW_ACCOUNTS);
         amount = to == TOPIC_ACCOUNT ? 1 + amount % ATOMIC_RECORDS_MAX : amount;
         op = hj_begin(c, HJ_TRANSFER, "atomic", from, to, amount);
         hj_end(c, op, transfer_atomically(c, from, to, amount), 1, HJ_NIL);

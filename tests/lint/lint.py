@@ -183,7 +183,7 @@ PUBLIC = {
     "script": "cache",
     "export": "tenant",
     "tenant": "census",
-    "types": "collection geohash trig",
+    "types": "collection decimal geohash trig",
     "stream": "rows",
     "topic": "compact definition errors events fence foreign lookup lost ops place realm remains retag slots tier "
              "tier_ops visit",

@@ -141,6 +141,8 @@ START_TEST(test_r164_maxmemory_in_a_trigger_refuses_a_plain_transaction)
     topics_set(s, "maxmemory", "1");
     expect_text(topics_ask(s, 0, "HF.TXN THEN 2 4 HF.PRODUCE events VALUE v 3 " INSERT " 1"), "OOM");
     expect_rows(s, "[[0 ");
+    expect_text(topics_ask(s, 0, "HF.TXN THEN 2 2 DEL key 3 EVAL redis.call('INCR','n') 0"), "OOM");
+    ck_assert_str_eq(topics_ask(s, 0, "EXISTS key"), "1");
     ck_assert_str_eq(topics_ask(s, 0, "HF.PRODUCE events VALUE last"), "[0 0]");
     story_end(s);
 }

@@ -164,6 +164,7 @@ static void promise(struct sim *s, struct request *r)
     const struct hf_slice *last = &r->words[r->req.args.n - 1];
     struct promise *p;
 
+    a->plan.cluster_level = HF_LEVEL_MAX;
     if (hf_command_plan(r->req.command, &a->plan, &r->req.args) != 0) {
         struct hf_reader refusal = hf_reader(hf_buf_slice(&a->plan.refusal.buf));
         struct hf_slice text = (hf_read_u8(&refusal), hf_read_slice(&refusal));

@@ -200,13 +200,29 @@ static void skip_nested(struct hf_reader *in)
     (void)hf_read_slice(in);
 }
 
+/* The model undoes nothing, so only the first command of an atomic list may fail. */
 static void run_all(struct hf_model *m, struct hf_reader *in, struct hf_reply *out)
 {
     uint32_t n = hf_read_u32(in);
+    struct hf_reader ahead = *in;
+    bool is_atomic = n != 0 && hf_read_u16(&ahead) == HF_OP_ATOMIC;
+    size_t start = out->buf.len;
 
-    hf_reply_array(out, n);
-    while (n-- > 0)
+    if (is_atomic)
+        skip_nested(in);
+    hf_reply_array(out, n - is_atomic);
+    for (uint32_t i = 0; i < n - is_atomic; i++) {
+        size_t at = out->buf.len;
+
         run_nested(m, in, out);
+        if (!is_atomic || out->buf.len == at || out->buf.data[at] != HF_REPLY_ERROR)
+            continue;
+        if (i != 0)
+            m->problem = "an atomic transaction that fails after its first command";
+        out->buf.len = start;
+        hf_reply_error(out, "EXECABORT");
+        return;
+    }
 }
 
 static void run_exec(struct hf_model *m, struct hf_reader *in, struct hf_reply *out)

@@ -118,7 +118,7 @@ static void write_fenced(struct sim *s, struct client *c, unsigned lock)
     case 2:
         snprintf(text, sizeof text, "HF.FENCED L%u %" PRIu64 " INCR n%u", lock, token, lock);
         break;
-    case 3: /* the error is one of the transaction's replies */
+    case 3: /* the error ends the transaction */
         snprintf(text, sizeof text, "_exec 0 5 HF.FENCED L%u %" PRIu64 " INCR n%u 2 GET f%u", lock, token, lock, lock);
         hf_sim_send(s, c, text, HF_READ_LINEARIZABLE, 0, on_nothing);
         return;

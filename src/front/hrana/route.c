@@ -124,6 +124,7 @@ static bool allows_method(const struct endpoint *e, const struct hf_http_request
 void hf_hrana_call_route(struct hf_hrana_call *call)
 {
     struct hf_slice token = hf_buf_slice(&call->http.fields[HF_HTTP_TOKEN]), database = {0};
+    struct hf_slice named = hf_buf_slice(&call->http.fields[HF_HTTP_NAMESPACE]);
     const struct endpoint *e = find_endpoint(call, &database);
 
     if (e == NULL) {
@@ -145,6 +146,8 @@ void hf_hrana_call_route(struct hf_hrana_call *call)
         hf_hrana_call_answer(call, "{}", false);
     else if (e->kind == VERSION) /* the JDBC driver expects a name, a number and a remark */
         hf_hrana_call_answer(call, "holdfast " HF_VERSION " (Hrana 3)\n", true);
+    else if (named.len != 0 && !hf_slice_eq(named, database.len != 0 ? database : hf_slice_str("default")))
+        refuse(call, 400, "PROTOCOL_ERROR", "X-Namespace does not select a database; add /db/NAME/ to the URL");
     else if (token.len != 0 && !take_token(call, token))
         refuse(call, 400, "PROTOCOL_ERROR", "Holdfast-Token must be a non-negative integer");
     else if (e->kind == DUMP)

@@ -107,8 +107,8 @@ static void take_connection_options(struct hf_http_request *r, struct hf_slice l
 
 static enum hf_http_progress take_field(struct hf_http_request *r, struct hf_slice line)
 {
-    static const char *const names[HF_HTTP_FIELDS] = {"authorization",  "host",         "origin",
-                                                      "holdfast-token", "content-type", "if-none-match"};
+    static const char *const names[HF_HTTP_FIELDS] = {"authorization", "host",         "origin",       "holdfast-token",
+                                                      "x-namespace",   "content-type", "if-none-match"};
     static const char *const of_proxies[] = {"forwarded", "x-forwarded-for", "x-forwarded-host", "x-real-ip", "via"};
     struct hf_slice value = line, name = hf_http_cut(&value, ':');
 

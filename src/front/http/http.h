@@ -12,7 +12,8 @@ enum hf_http_field {
     HF_HTTP_AUTHORIZATION,
     HF_HTTP_HOST,
     HF_HTTP_ORIGIN,
-    HF_HTTP_TOKEN, /* Holdfast-Token */
+    HF_HTTP_TOKEN,     /* Holdfast-Token */
+    HF_HTTP_NAMESPACE, /* X-Namespace */
     /* These may always be repeated. */
     HF_HTTP_CONTENT_TYPE,
     HF_HTTP_IF_NONE_MATCH,

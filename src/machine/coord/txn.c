@@ -35,6 +35,7 @@
 #include "coord/coord.h"
 #include "store/long.h"
 #include "store/size.h"
+#include "types/decimal.h"
 
 #include "base/assert.h"
 #include "command/budget.h"
@@ -738,6 +739,24 @@ static bool is_met(uint8_t sign, int order, struct hf_reader *in)
     }
 }
 
+/* An exponent is excluded, because a hexadecimal identifier can look like one. */
+static bool parse_number(struct hf_slice text, struct hf_decimal *number)
+{
+    return hf_decimal_parse(number, text) == HF_DECIMAL_OK && memchr(text.ptr, 'e', text.len) == NULL &&
+           memchr(text.ptr, 'E', text.len) == NULL;
+}
+
+/* As bytes, a balance of 99 would exceed 100. */
+static int order_of(struct hf_store *store, struct hf_string *string, uint8_t sign, struct hf_slice value)
+{
+    struct hf_decimal stored, given;
+
+    if ((sign == '<' || sign == '>') && hf_store_level(store) >= HF_LEVEL_NUMBERS && parse_number(value, &given) &&
+        parse_number(hf_store_read_start(store, string, HF_DECIMAL_INPUT_MAX + 1), &stored))
+        return hf_decimal_compare(&stored, &given);
+    return hf_slice_cmp(hf_store_read_start(store, string, value.len + 1), value);
+}
+
 static bool apply_compare(struct hf_apply_ctx *cx, struct hf_reader *in)
 {
     uint8_t kind = hf_read_u8(in);
@@ -746,7 +765,6 @@ static bool apply_compare(struct hf_apply_ctx *cx, struct hf_reader *in)
     struct hf_string string;
     struct hf_row row;
     uint64_t number, present;
-    int order;
 
     switch (kind) {
     case COMPARE_VERSION:
@@ -759,8 +777,7 @@ static bool apply_compare(struct hf_apply_ctx *cx, struct hf_reader *in)
             (void)is_met(sign, 0, in);
             return false;
         }
-        order = hf_slice_cmp(hf_store_read_start(cx->store, &string, value.len + 1), value);
-        return is_met(sign, order, in);
+        return is_met(sign, order_of(cx->store, &string, sign, value), in);
     case COMPARE_EXISTS:
         return hf_store_peek(cx->store, key, &row);
     case COMPARE_ABSENT:

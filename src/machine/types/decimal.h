@@ -4,7 +4,7 @@
  *
  * A number has at most 309 digits before the point and 17 after it. Input with more fractional digits is rounded to 17,
  * half away from zero. Sums are exact; a sum of 10^309 or more overflows. The text form has no exponent, no trailing
- * fractional zeros, no bare point and no "-0". Pure; private to the folder. */
+ * fractional zeros, no bare point and no "-0". Pure. */
 #ifndef HF_TYPES_DECIMAL_H
 #define HF_TYPES_DECIMAL_H
 

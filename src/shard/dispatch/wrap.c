@@ -111,7 +111,7 @@ int hf_dispatch_plan(struct hf_dispatch_req *req)
     struct hf_args args;
     const struct hf_command *command;
 
-    req->lane->d->plan.cluster_level = hf_state_level(req->lane->d->state);
+    req->lane->d->plan.cluster_level = hf_dispatch_level(req->lane->d);
     if (!may_need_caller(req) && !hf_carrier_is_needed(&req->context.carrier))
         return hf_command_plan(req->command, &req->lane->d->plan, &req->args);
     if (needs_only_realm(req) && req->turn.bytes <= HF_BUF_LARGE_BYTES)

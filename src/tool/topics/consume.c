@@ -38,6 +38,7 @@ struct consumer {
     bool follows, wants_uncommitted, has_zeros, is_verbose, is_terminal;
     struct position *positions;
     size_t n_partitions, turn; /* turn: the partition that is considered next */
+    uint64_t n_skips;          /* of records that were deleted before they were read */
     uint64_t refreshed_ms, refresh_took_ms;
     struct hf_backoff poll;
     struct hf_buf out;
@@ -99,8 +100,8 @@ static void add_partitions(struct consumer *c, const redisReply *partitions)
     }
 }
 
-/* Retention may delete records before they are read. Sets *has_skipped if it has. */
-static void skip_deleted(struct consumer *c, const redisReply *partitions, bool *has_skipped)
+/* Retention may delete records before they are read. */
+static void skip_deleted(struct consumer *c, const redisReply *partitions)
 {
     for (size_t i = 0; i < c->n_partitions; i++) {
         int64_t first = first_of(partitions, i);
@@ -110,11 +111,11 @@ static void skip_deleted(struct consumer *c, const redisReply *partitions, bool 
         hf_tool_error("partition %zu: offsets %" PRId64 " to %" PRId64 " have been deleted", i, c->positions[i].next,
                       first - 1);
         c->positions[i].next = first;
-        *has_skipped = true;
+        c->n_skips++;
     }
 }
 
-static int refresh(struct consumer *c, bool *has_skipped)
+static int refresh(struct consumer *c)
 {
     struct topics_request *r = &c->request;
     uint64_t started_ms = hf_tool_now_ms();
@@ -125,7 +126,7 @@ static int refresh(struct consumer *c, bool *has_skipped)
     c->refresh_took_ms = hf_tool_now_ms() - started_ms;
     if (code == HF_TOOL_OK) {
         add_partitions(c, r->replies[0]);
-        skip_deleted(c, r->replies[0], has_skipped);
+        skip_deleted(c, r->replies[0]);
     }
     return code;
 }
@@ -311,15 +312,15 @@ static bool add_fetches(struct consumer *c)
 
 static int on_error(struct consumer *c, const redisReply *reply)
 {
-    bool has_skipped = false;
+    uint64_t n_skips = c->n_skips;
     char *error;
     int code;
 
     if (!hf_tool_is_error(reply, "OUTOFRANGE"))
         return topics_check(reply);
     error = hf_strdup(reply->str);
-    code = refresh(c, &has_skipped);
-    if (code == HF_TOOL_OK && !has_skipped)
+    code = refresh(c);
+    if (code == HF_TOOL_OK && c->n_skips == n_skips)
         code = hf_tool_fail(HF_TOOL_FAILED, "%s", error);
     hf_free(error);
     return code;
@@ -329,10 +330,9 @@ static int on_error(struct consumer *c, const redisReply *reply)
 static int poll_offsets(struct consumer *c)
 {
     uint64_t ms = hf_backoff_next(&c->poll, POLL_FIRST_MS, POLL_MAX_MS) + c->refresh_took_ms;
-    bool has_skipped;
 
     (void)poll(NULL, 0, (int)(ms < PAUSE_MAX_MS ? ms : PAUSE_MAX_MS));
-    return refresh(c, &has_skipped);
+    return refresh(c);
 }
 
 static int fetch(struct consumer *c)
@@ -373,8 +373,7 @@ static bool is_output_closed(void)
 
 static int consume(struct consumer *c)
 {
-    bool has_skipped;
-    int code = refresh(c, &has_skipped);
+    int code = refresh(c);
 
     if (code == HF_TOOL_OK && c->partition != TOPICS_NO_PARTITION && c->partition >= c->n_partitions)
         return hf_tool_fail(HF_TOOL_FAILED, "the topic has the partitions 0 to %zu", c->n_partitions - 1);
@@ -387,9 +386,11 @@ static int consume(struct consumer *c)
     while (code == HF_TOOL_OK && !is_output_closed()) {
         code = fetch(c);
         if (code == HF_TOOL_OK && c->follows && hf_tool_now_ms() - c->refreshed_ms >= REFRESH_MS)
-            code = refresh(c, &has_skipped);
+            code = refresh(c);
     }
-    return code == DONE ? HF_TOOL_OK : code;
+    if (code != DONE && code != HF_TOOL_OK)
+        return code;
+    return c->n_skips != 0 ? HF_TOOL_FAILED : HF_TOOL_OK;
 }
 
 /* ---- the command line ---------------------------------------------------------------------------- */
@@ -405,7 +406,7 @@ static bool choose_start(struct consumer *c, const char *from, uint64_t last, co
     if (last != UINT64_MAX || (from && strcmp(from, "end") == 0)) {
         c->start = START_LAST;
         c->start_at = from ? 0 : (int64_t)last;
-    } else if (from && strcmp(from, "first") != 0) {
+    } else if (from && strcmp(from, "first") != 0 && strcmp(from, "0") != 0) {
         c->start = START_OFFSET;
         if (!hf_parse_int64(hf_slice_str(from), &c->start_at) || c->start_at < 0)
             return hf_tool_fail(false, "--from must be first, end or an offset, not '%s' (--since takes a time)", from);
