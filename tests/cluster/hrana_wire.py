@@ -64,9 +64,9 @@ class Stream:
         return [[value.get("value") for value in row] for row in self.call(execute(sql, *args))[0]["result"]["rows"]]
 
 
-def refusal(function, *args):
+def refusal(function, *args, part=slice(2)):
     try:
         function(*args)
     except Refused as e:
-        return e.args[:2]
+        return e.args[part]
     raise AssertionError("it was not refused")

@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
-"""PRAGMA foreign_keys = OFF and DROP TABLE in different streams. The real tools are in tests/clients/test_sql.py.
+"""The pragmas of migrations, also in different streams. The real tools are in tests/clients/test_sql.py.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_sql_migrations.py [part of a test's name ...]"""
 import itertools
 
 from harness import Cluster, at, run_tests, tool
-from hrana_wire import CLOSE, Stream, execute, refusal
-from replies import error_of, new_user, rows
+from hrana_wire import CLOSE, Refused, Stream, execute, refusal
+from replies import checked_pipeline, error_of, new_user, rows
 
 OFF, ON = "PRAGMA foreign_keys = OFF", "PRAGMA foreign_keys = ON"
+CASCADE = "DROP TABLE would delete"
 numbers = itertools.count()
 
 
@@ -31,7 +32,11 @@ def is_kept(node, name):
 
 def drop_keeps_rows(node, *before, token=None):
     name = family(node)
-    send(node, *before, f"DROP TABLE {name}", token=token)
+    try:
+        send(node, *before, f"DROP TABLE {name}", token=token)
+    except Refused as e:
+        assert CASCADE in e.args[2] and is_kept(node, name), e
+        return False
     return is_kept(node, name)
 
 
@@ -74,7 +79,10 @@ def test_only_drop_table_of_the_same_user_is_affected():
         assert not is_kept(node, name)
         assert drop_keeps_rows(node)
         assert not drop_keeps_rows(node, token="other:password")
+        assert error_of(reader, "SQL.EXEC", f"DROP TABLE {family(node)}").startswith(("SQLITE_AUTH", "NOPERM"))
         assert not drop_keeps_rows(node, ON)
+        name = family(node)
+        send(node, f"UPDATE {name}_child SET up = NULL", f"DROP TABLE {name.upper()}")
 
         # A pragma that its own stream has used does not last.
         name = family(node)
@@ -106,8 +114,7 @@ def test_another_client_does_not_end_a_rebuild():
             send(node, statement)
             send(node, ON)
         assert is_kept(node, name)
-        send(node, f"DROP TABLE {unrelated}")
-        assert not is_kept(node, unrelated)
+        assert CASCADE in refusal(send, node, f"DROP TABLE {unrelated}", part=2)
 
         columns = "id INTEGER PRIMARY KEY, up DEFAULT 1 REFERENCES tree ON DELETE CASCADE"
         send(node, f"CREATE TABLE tree({columns})", "INSERT INTO tree(id) VALUES (1), (2)")
@@ -123,8 +130,8 @@ def test_the_same_through_redis_commands_and_the_shell():
             statements = [OFF, f"DROP TABLE {first}", ON, f"DROP TABLE {second}"]
             for statement in statements:
                 conn.send("SQL.EXEC", statement)
-            assert all(isinstance(conn.read(), list) for _ in statements)
-            assert is_kept(node, first) and not is_kept(node, second)
+            assert all(isinstance(conn.read(), list) for _ in statements[1:])
+            assert CASCADE in str(conn.read()) and is_kept(node, first)
         assert error_of(node, "SQL.QUERY", OFF).endswith("use SQL.EXEC")
         node.call("HF.TXN", "THEN", 1, 2, "SQL.EXEC", OFF)
         assert drop_keeps_rows(node)
@@ -139,6 +146,56 @@ def test_the_same_through_redis_commands_and_the_shell():
         statements = ["BEGIN", f"INSERT INTO {name}_child VALUES (2, 2)", f"INSERT INTO {name} VALUES (2)", "ROLLBACK"]
         assert refusal(send, node, *statements)[1] == "SQLITE_CONSTRAINT"
         send(node, "BEGIN", "PRAGMA defer_foreign_keys = ON", *statements[1:])
+
+
+def test_a_rebuild_that_was_written_for_sqlite():
+    with Cluster(2).with_sql() as c:
+        node = c.followers()[0]
+        for action in "ON DELETE CASCADE", "ON DELETE SET NULL":
+            name = family(node, action)
+            code, _, errors = tool("sql", *at(node), "; ".join(["BEGIN", OFF, *rebuild(name), "COMMIT"]))
+            assert code == 1 and CASCADE in errors and is_kept(node, name), errors
+            send(node, f"DELETE FROM {name}", f"DROP TABLE {name}")
+
+        legacy, stream, other = "PRAGMA legacy_alter_table", Stream(node), Stream(node)
+        send(node, "CREATE TABLE t(id)", "INSERT INTO t VALUES (1)", "CREATE VIEW v AS SELECT id FROM t")
+        for statement in f"{legacy} = ON", "BEGIN", *rebuild("t"), "COMMIT":
+            stream.sql(statement)
+        other.call({"type": "describe", "sql": f"{legacy} = ON"})
+        assert [each.sql(legacy) for each in (stream, other)] == [[["1"]], [["0"]]]
+        assert "error in view v" in refusal(other.call, *map(execute, ["BEGIN", *rebuild("t")]), part=2)
+        other.sql("ROLLBACK")
+        assert "would have no effect" in error_of(node, "SQL.EXEC", f"{legacy} = ON")
+        node.call("SQL.EXEC", f"{legacy} = OFF")
+        statements = f"{legacy} = 1", *rebuild("t", "id, a DEFAULT 2")
+        checked_pipeline(node.conn(), [["MULTI"], *(["SQL.EXEC", s] for s in statements), ["EXEC"]])
+        assert rows(node, "SELECT * FROM v, t") == [[1, 1, 2]]
+
+        # This mode does not rewrite the name in the constraint.
+        send(node, "CREATE TABLE checked(a CHECK (checked.a > 0))")
+        assert "after rename" in refusal(stream.sql, "ALTER TABLE checked RENAME TO broken", part=2)
+        assert rows(node, "SELECT * FROM checked") == []
+
+
+def test_optimize_renews_outdated_statistics():
+    with Cluster(2).with_sql() as c:
+        node = c.followers()[0]
+        reader, app = (new_user(node, node, name, keys, "+@all") for name, keys in (("r", "%R~*"), ("w", "~table:*")))
+        statistics = "SELECT tbl, stat FROM sqlite_stat1 ORDER BY 1"
+        send(node, "CREATE TABLE t(a)", "CREATE INDEX i ON t(a)", "CREATE TABLE empty(a UNIQUE)",
+             "CREATE TABLE w(a PRIMARY KEY) WITHOUT ROWID", "INSERT INTO w VALUES (1)", "INSERT INTO t VALUES (1), (1)")
+        reader.call("SQL.EXEC", "PRAGMA optimize")
+        send(node, "PRAGMA optimize(0)", "EXPLAIN PRAGMA optimize", "BEGIN", "PRAGMA optimize", "ROLLBACK")
+        assert "no such table" in error_of(node, "SQL.QUERY", statistics)
+        assert error_of(node, "SQL.QUERY", "PRAGMA optimize").startswith("SQLITE_READONLY")
+        for n_doublings, expected in (0, b"2 2"), (3, b"2 2"), (1, b"32 32"):
+            send(node, *["INSERT INTO t SELECT * FROM t"] * n_doublings, "SELECT 1")
+            app.call("SQL.EXEC", "PRAGMA optimize = 0x10002")
+            assert rows(node, statistics) == [[b"t", expected], [b"w", b"1 1"]]
+            node.call("SQL.QUERY", "PRAGMA optimize")
+        for statement in "PRAGMA optimize(-1)", "SELECT * FROM pragma_optimize":
+            assert "not supported" in error_of(node, "SQL.EXEC", statement)
+        c.same_digest()
 
 
 if __name__ == "__main__":

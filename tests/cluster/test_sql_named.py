@@ -105,7 +105,8 @@ def test_the_option_and_transactions_with_keys():
                 "CREATE TABLE child(id REFERENCES parent ON DELETE CASCADE)",
                 "INSERT INTO parent VALUES (1)", "INSERT INTO child VALUES (1)")])
         conn.call(*write("a", "PRAGMA foreign_keys = OFF"))
-        checked_pipeline(conn, [write(name, "DROP TABLE parent") for name in ("b", "a")])
+        assert "DROP TABLE would delete" in error_of(conn, *write("b", "DROP TABLE parent"))
+        checked_pipeline(conn, [write("b", "DELETE FROM parent"), *(write(name, "DROP TABLE parent") for name in "ba")])
         assert [value(conn, name, "SELECT count(*) FROM child") for name in ("a", "b")] == [1, 0]
 
         # A migration keeps its rows although the pragmas of other databases have displaced its own.

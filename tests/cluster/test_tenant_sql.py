@@ -8,7 +8,7 @@ import pathlib
 from clusters import ShimCluster
 from harness import Cluster, at, only_in_full, run_tests, tool, wait_for
 from hrana_wire import CLOSE, ENDLESS, Stream, execute, refusal
-from replies import as_map, error_of, new_user, outcome, pipeline, rows, write_all
+from replies import as_map, error_if_any, error_of, new_user, outcome, pipeline, rows, write_all
 from shards import SLOTS, Sharded
 from tenants import create, info, login, name_with_slot, password_of, staged, switch
 
@@ -110,10 +110,11 @@ def test_each_tenant_remembers_its_own_pragmas():
     """R617"""
     def keeps_referring_rows(conn):
         run(conn, "CREATE TABLE p(id INTEGER PRIMARY KEY)", "CREATE TABLE c(p REFERENCES p ON DELETE CASCADE)",
-            "INSERT INTO p VALUES (1)", "INSERT INTO c VALUES (1)", "DROP TABLE p")
-        left = rows(conn, "SELECT * FROM c")
-        run(conn, "DROP TABLE c")
-        return left == [[1]]
+            "INSERT INTO p VALUES (1)", "INSERT INTO c VALUES (1)")
+        error = error_if_any(run, conn, "DROP TABLE p")
+        assert rows(conn, "SELECT * FROM c") == [[1]]
+        run(conn, "DROP TABLE c", "DROP TABLE IF EXISTS p")
+        return "DROP TABLE would delete" not in error
 
     with Cluster(1) as c:
         node = c.settle()

@@ -65,14 +65,14 @@ def test_the_log_shows_a_migration_and_its_table_comes_back():
         stream = Stream(o.node)
         stream.call(execute("BEGIN"), execute("INSERT INTO steps VALUES (?)", {"type": "integer", "value": "0"}))
         refusal(stream.call, execute("INSERT INTO steps VALUES (?)", {"type": "integer", "value": "1"}),
-                execute("INSERT INTO steps VALUES (0)"), execute("SELECT 1"),
+                execute("INSERT INTO steps VALUES (0)"), execute("DELETE FROM customers"), execute("SELECT 1"),
                 {"type": "sequence", "sql": f"""/* {'-' * 5000} */ DROP\n  TABLE customers; COMMIT;
                     BEGIN; DROP TABLE orders; ROLLBACK; INSERT OR FAIL INTO steps VALUES (2), (1)"""})
         pipeline(o.conn, ("MULTI",), ("SQL.EXEC", f"-- {'-' * 5000}\nDELETE FROM steps"), ("SET", "k", 1), ("EXEC",))
         lines = o.log("--command", "sql", "--from", first)
         assert [line["command"][1] for line in lines] == [
-            "INSERT INTO steps VALUES (?)", "DROP TABLE customers", "INSERT OR FAIL INTO steps VALUES (2), (1)",
-            "DELETE FROM steps"], lines
+            "INSERT INTO steps VALUES (?)", "DELETE FROM customers", "DROP TABLE customers",
+            "INSERT OR FAIL INTO steps VALUES (2), (1)", "DELETE FROM steps"], lines
         assert lines[0]["command"][4:] == ["TIMES", "2"] and lines[0]["position"] == lines[1]["position"]
         assert o.log("--command", "sql.exec", "--from", first) == lines
 

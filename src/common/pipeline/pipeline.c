@@ -67,10 +67,14 @@ struct hf_sql_value hf_sql_value_read(struct hf_reader *r)
     return value;
 }
 
+/* Is added to the byte of the pragmas, whose other values are smaller. */
+#define LEGACY_ALTER 6u
+
 static void store_stream(uint8_t *p, const struct hf_sql_stream *stream)
 {
     p[0] = (uint8_t)stream->transaction;
-    p[1] = (uint8_t)((unsigned)stream->recursion << 1 | (stream->foreign_keys_off ? 1 : 0));
+    p[1] = (uint8_t)(((unsigned)stream->recursion << 1 | (stream->foreign_keys_off ? 1 : 0)) +
+                     (stream->has_legacy_alter ? LEGACY_ALTER : 0));
     hf_store_u64(p + 2, stream->node);
     hf_store_u64(p + 10, stream->id);
     hf_store_u64(p + 18, stream->turn);
@@ -91,9 +95,10 @@ struct hf_sql_stream hf_sql_stream_read(struct hf_reader *r)
     uint8_t pragmas;
 
     stream.transaction = (enum hf_sql_transaction)read_up_to(r, HF_SQL_ABORTED);
-    pragmas = read_up_to(r, HF_SQL_RECURSION_ON << 1 | 1);
+    pragmas = read_up_to(r, 2 * LEGACY_ALTER - 1);
     stream.foreign_keys_off = pragmas & 1;
-    stream.recursion = (enum hf_sql_recursion)(pragmas >> 1);
+    stream.recursion = (enum hf_sql_recursion)(pragmas % LEGACY_ALTER >> 1);
+    stream.has_legacy_alter = pragmas >= LEGACY_ALTER;
     stream.node = hf_read_u64(r);
     stream.id = hf_read_u64(r);
     stream.turn = hf_read_u64(r);

@@ -52,6 +52,7 @@ struct hf_sql_stream {
     bool foreign_keys_off;
     int64_t last_rowid, changes, total_changes;
     enum hf_sql_recursion recursion;
+    bool has_legacy_alter; /* PRAGMA legacy_alter_table. Nodes set it only from HF_LEVEL_REBUILDS on */
 };
 
 /* A bit of `turn` in HF_SQL_OPEN_READ: the next request chooses the snapshot, because the transaction has not read. */

@@ -947,6 +947,7 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
                                  .id = hf_prng_next(&r->prng) | 1};
     work->limits.defers = hf_readers_defers(r);
     work->has_trigger_level = hf_state_level(r->config.state) >= HF_LEVEL_TRIGGERS;
+    work->has_rebuild_level = hf_state_level(r->config.state) >= HF_LEVEL_REBUILDS;
     reader->tier = tier;
     reader->transaction = NULL;
     if (budget_ns == 0)

@@ -404,6 +404,7 @@ void hf_write_job_run(struct hf_write_job *job)
                       &(struct hf_engine_source){read_page, job, job->snapshot->state, job->snapshot->epoch},
                       job->applied);
     caller.has_trigger_level = job->level >= HF_LEVEL_TRIGGERS;
+    caller.has_rebuild_level = job->level >= HF_LEVEL_REBUILDS;
     caller.has_recursive_triggers = job->snapshot && (job->snapshot->options & HF_PAGES_RECURSIVE_TRIGGERS);
     if (job->snapshot && limit_size(job, &caller))
         describe_limit(job, &caller, own_limit, sizeof own_limit);

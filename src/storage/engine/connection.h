@@ -90,7 +90,15 @@ const char *connection_code_name(int rc);
  * and returns true. */
 bool foreign_keys_suspend(struct hf_engine *e, struct hf_slice sql);
 void foreign_keys_resume(struct hf_engine *e);
+/* Reports whether the statement drops a table, and would thereby delete or change rows of another one although the
+ * request has not asked for foreign keys. */
+bool foreign_keys_would_cascade(struct hf_engine *e, struct hf_slice sql);
 /* Updates e->pragma after a statement has succeeded. */
 void foreign_keys_note(struct hf_engine *e, bool has_written);
+
+/* optimize.c. Both return SQLite's result code. The plan is for sqlite3_free, and NULL if the tables that the user may
+ * change have current statistics. After it has failed to run, the caller must close the connection. */
+int optimize_plan(struct hf_engine *e, char **out);
+int optimize_run(struct hf_engine *e, const char *plan);
 
 #endif

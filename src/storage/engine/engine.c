@@ -318,6 +318,7 @@ int connection_enter(struct hf_engine *e)
     if (rc != SQLITE_OK)
         return rc;
     sqlite3_set_last_insert_rowid(e->db, e->stream.last_rowid);
+    sqlite3_db_config(e->db, SQLITE_DBCONFIG_LEGACY_ALTER_TABLE, (int)e->stream.has_legacy_alter, (int *)NULL);
     if (hf_engine_in_transaction(e))
         return SQLITE_OK;
     if (e->has_foreign_keys == e->stream.foreign_keys_off) {

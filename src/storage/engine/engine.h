@@ -88,6 +88,7 @@ struct hf_engine_caller {
     const char *no_space;      /* the message for these; NULL = a general one */
     const char *no_space_code; /* the code of that message; NULL = SQLITE_FULL */
     const char *timeout;       /* the message if a time limit has ended the stream's transaction; otherwise NULL */
+    bool has_rebuild_level;    /* the cluster has HF_LEVEL_REBUILDS */
     /* The cluster has HF_LEVEL_TRIGGERS; the default of the database for PRAGMA recursive_triggers. */
     bool has_trigger_level, has_recursive_triggers;
     /* On a reader, if not NULL: replaces the source when the transaction that the request continues has ended. */

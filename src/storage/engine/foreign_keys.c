@@ -3,7 +3,8 @@
  * While foreign keys are enforced, DROP TABLE first deletes all rows of the table, with the actions of the keys that
  * refer to it. Migration tools prevent that with PRAGMA foreign_keys = OFF, but some send each statement in a stream of
  * its own. The caller therefore remembers the pragma (enum hf_engine_migration). It affects only DROP TABLE, so the
- * user's other clients keep the enforcement of their keys. */
+ * user's other clients keep the enforcement of their keys. A file that was written for SQLite, where they are off by
+ * default, has no such pragma, so its DROP TABLE is refused. */
 #include "engine/connection.h"
 #include "engine/guard.h"
 #include "pipeline/ddl.h"
@@ -38,15 +39,53 @@ static bool has_copy(sqlite3 *db, struct hf_slice name)
     return rc != SQLITE_DONE; /* after an error, the rows are kept */
 }
 
+/* Reports whether the statement drops a table while foreign keys are enforced only by default. */
+static bool drops_table(const struct hf_engine *e, struct hf_slice sql, struct hf_ddl *ddl)
+{
+    return e->has_foreign_keys && e->pragma != HF_ENGINE_PRAGMA_ON && hf_ddl_parse(sql, ddl) &&
+           strcmp(ddl->verb, "drop") == 0 && strcmp(ddl->kind, "table") == 0;
+}
+
+/* The query returns another one for each key with an action. That has a row if the key may refer to a row. */
+bool foreign_keys_would_cascade(struct hf_engine *e, struct hf_slice sql)
+{
+    static const char query[] =
+        "SELECT printf('SELECT 1 FROM \"%w\" NOT INDEXED WHERE \"%w\" NOTNULL AND EXISTS (SELECT 1 FROM \"%w\" NOT "
+        "INDEXED)', t.name, k.\"from\", ?1) FROM sqlite_master t, pragma_foreign_key_list(t.name) k"
+        " WHERE t.type = 'table' AND instr(lower(t.sql), 'references') AND t.name <> ?1 COLLATE NOCASE"
+        " AND k.\"table\" = ?1 COLLATE NOCASE AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT')";
+    const struct hf_sql_rights *rights = &e->caller.rights;
+    sqlite3_stmt *keys = NULL, *rows;
+    struct hf_buf table = {0};
+    bool is_found = false;
+    struct hf_ddl ddl;
+
+    if (!e->config.is_writer || !e->caller.has_rebuild_level || !drops_table(e, sql, &ddl))
+        return false;
+    hf_ddl_unquote(ddl.name, &table);
+    hf_buf_put_u8(&table, 0);
+    /* A user who may not drop the table must not learn whether it has rows. */
+    if ((rights->allows == NULL || rights->allows(rights, (const char *)table.data, HF_SQL_ACCESS_SCHEMA)) &&
+        sqlite3_prepare_v2(e->db, query, -1, &keys, NULL) == SQLITE_OK)
+        sqlite3_bind_text(keys, 1, (const char *)table.data, -1, SQLITE_STATIC);
+    while (keys != NULL && !is_found && sqlite3_step(keys) == SQLITE_ROW) {
+        is_found =
+            sqlite3_prepare_v2(e->db, (const char *)sqlite3_column_text(keys, 0), -1, &rows, NULL) == SQLITE_OK &&
+            sqlite3_step(rows) == SQLITE_ROW;
+        sqlite3_finalize(rows);
+    }
+    sqlite3_finalize(keys);
+    hf_buf_free(&table);
+    return is_found;
+}
+
 bool foreign_keys_suspend(struct hf_engine *e, struct hf_slice sql)
 {
     enum hf_engine_migration migration = e->caller.migration;
     struct hf_ddl ddl;
 
-    if (migration == HF_ENGINE_NO_MIGRATION || !e->has_foreign_keys || e->pragma == HF_ENGINE_PRAGMA_ON ||
-        !hf_ddl_parse(sql, &ddl) || strcmp(ddl.verb, "drop") != 0 || strcmp(ddl.kind, "table") != 0)
-        return false;
-    if (migration == HF_ENGINE_MAY_MIGRATE && !has_copy(e->db, ddl.name))
+    if (migration == HF_ENGINE_NO_MIGRATION || !drops_table(e, sql, &ddl) ||
+        (migration == HF_ENGINE_MAY_MIGRATE && !has_copy(e->db, ddl.name)))
         return false;
     sqlite3_db_config(e->db, SQLITE_DBCONFIG_ENABLE_FKEY, 0, (int *)NULL);
     return true;

@@ -14,6 +14,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define ROW_BYTES_MAX (HF_GUARD_VALUE_BYTES_MAX + (1u << 20))
 /* A statement can contain the largest row in hexadecimal. */
@@ -209,6 +210,7 @@ enum pragma_rule {
     PRAGMA_FIXED,      /* setting it is ignored: it tunes a local file, and programs send it routinely */
     PRAGMA_JOURNAL,    /* likewise */
     PRAGMA_IGNORED,    /* maintains a local file */
+    PRAGMA_OPTIMIZE,   /* the engine implements it */
 };
 
 static const struct {
@@ -237,11 +239,11 @@ static const struct {
     {"integrity_check", PRAGMA_CHECK},
     {"journal_mode", PRAGMA_JOURNAL},
     {"journal_size_limit", PRAGMA_FIXED},
-    {"legacy_alter_table", PRAGMA_READ_ONLY},
+    {"legacy_alter_table", PRAGMA_ALLOWED},
     {"max_page_count", PRAGMA_READ_ONLY},
     {"mmap_size", PRAGMA_FIXED},
     {"module_list", PRAGMA_ALLOWED},
-    {"optimize", PRAGMA_IGNORED},
+    {"optimize", PRAGMA_OPTIMIZE},
     {"page_count", PRAGMA_READ_ONLY},
     {"page_size", PRAGMA_READ_ONLY},
     {"quick_check", PRAGMA_CHECK},
@@ -293,6 +295,17 @@ static bool is_unchanged(const char *name, const char *value)
     return false;
 }
 
+/* In the mask, 1 asks for a list of the work instead, and 2 for ANALYZE. */
+static int authorize_optimize(struct hf_guard *g, const char *value)
+{
+    unsigned long mask = value != NULL ? strtoul(value, NULL, sqlite3_strnicmp(value, "0x", 2) == 0 ? 16 : 10) : 2;
+
+    if ((mask & 1) != 0 || sqlite3_stmt_busy(g->stmt))
+        return refuse(g, "PRAGMA optimize is not supported in debugging mode or as a function");
+    g->seen |= (mask & 2) != 0 ? HF_GUARD_OPTIMIZE : 0;
+    return SQLITE_IGNORE;
+}
+
 static int authorize_pragma(struct hf_guard *g, const char *name, const char *value)
 {
     g->seen |= HF_GUARD_PRAGMA;
@@ -319,6 +332,8 @@ static int authorize_pragma(struct hf_guard *g, const char *name, const char *va
             return value == NULL || sqlite3_stricmp(value, "wal") == 0 ? SQLITE_OK : SQLITE_IGNORE;
         case PRAGMA_FIXED:
             return value != NULL ? SQLITE_IGNORE : SQLITE_OK;
+        case PRAGMA_OPTIMIZE:
+            return authorize_optimize(g, value);
         case PRAGMA_IGNORED:
             return SQLITE_IGNORE;
         }

@@ -56,6 +56,7 @@ enum hf_guard_seen {
     HF_GUARD_ROWS = 128,         /* INSERT, UPDATE or DELETE on a table other than SQLite's own */
     HF_GUARD_FOREIGN_KEYS = 256, /* PRAGMA foreign_keys with a value */
     HF_GUARD_RECURSION = 512,    /* likewise PRAGMA recursive_triggers */
+    HF_GUARD_OPTIMIZE = 1024,    /* PRAGMA optimize, which compiles to an empty program */
 };
 unsigned hf_guard_seen(const struct hf_guard *g);
 

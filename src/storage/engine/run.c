@@ -226,6 +226,7 @@ struct statement {
     int64_t changes;
     bool alters_column;
     struct alter alter;
+    char *analysis;              /* the plan of PRAGMA optimize */
     struct hf_buf checked_table; /* the argument of PRAGMA integrity_check, with a zero byte */
 };
 
@@ -413,6 +414,8 @@ static int execute(struct run *r, struct statement *s)
     s->has_started = true;
     if (s->alters_column)
         return alter_run(e, &s->alter);
+    if (s->analysis != NULL)
+        return optimize_run(e, s->analysis);
     e->stmt = s->stmt;
     rc = step_to_end(r, s);
     e->stmt = NULL;
@@ -458,6 +461,15 @@ static void compile_and_execute(void *data)
         return;
     s->flags = (sqlite3_stmt_readonly(s->stmt) ? HF_RESULT_READONLY : 0) |
                (sqlite3_stmt_isexplain(s->stmt) ? HF_RESULT_EXPLAIN : 0);
+    if ((hf_guard_seen(e->guard) & HF_GUARD_OPTIMIZE) != 0 && s->flags == HF_RESULT_READONLY &&
+        s->step->kind != HF_STEP_DESCRIBE) {
+        hf_guard_trust(e->guard);
+        a->rc = optimize_plan(e, &s->analysis);
+        if (a->rc != SQLITE_OK || s->analysis == NULL)
+            return;
+        s->kind = STATEMENT_ANALYZE;
+        s->flags = 0;
+    }
     a->rc = s->step->kind == HF_STEP_DESCRIBE ? describe(a->r, s) : execute(a->r, s);
 }
 
@@ -477,6 +489,7 @@ static bool has_leaked_lock(const struct hf_engine *e)
 static void end_statement(struct run *r, const struct statement *s, int rc)
 {
     struct hf_engine *e = r->e;
+    bool is_half_done = s->analysis != NULL && s->has_started && rc != SQLITE_OK;
     const char *message;
     int reported;
 
@@ -490,6 +503,7 @@ static void end_statement(struct run *r, const struct statement *s, int rc)
         else if (r->extended_code == SQLITE_CORRUPT_INDEX)
             hf_buf_printf(&r->message, "; an index lacks a row: run REINDEX");
     }
+    sqlite3_free(s->analysis);
     if (s->is_cached) {
         sqlite3_reset(s->stmt);
         sqlite3_clear_bindings(s->stmt);
@@ -501,7 +515,8 @@ static void end_statement(struct run *r, const struct statement *s, int rc)
     reported = hf_guard_end(e->guard, rc, &message);
     if (message != NULL && r->code != NULL)
         fail(r, reported, message);
-    if (connection_is_stuck(e) || e->vfs.has_relocated || has_met_malformed_page(r) || has_leaked_lock(e)) {
+    if (connection_is_stuck(e) || e->vfs.has_relocated || has_met_malformed_page(r) || has_leaked_lock(e) ||
+        is_half_done) {
         if (r->code == NULL && hf_engine_in_transaction(e))
             fail_interrupted(r);
         connection_end(e);
@@ -559,7 +574,22 @@ static void run_watched(struct run *r, struct statement *s)
     hf_buf_free(&events);
 }
 
-/* PRAGMA foreign_keys acts when it is compiled. It counts only if it was also run. */
+static void take_legacy_alter(struct run *r, const struct statement *s)
+{
+    int is_on = 0;
+
+    sqlite3_db_config(r->e->db, SQLITE_DBCONFIG_LEGACY_ALTER_TABLE, -1, &is_on);
+    if (is_on && !r->e->caller.has_rebuild_level)
+        fail(r, SQLITE_AUTH, "PRAGMA legacy_alter_table needs feature level 9: finalize the upgrade first");
+    else if (is_on && !r->e->stream.has_legacy_alter && r->is_whole_stream && s->step->kind == HF_STEP_EXECUTE)
+        fail(r, SQLITE_AUTH,
+             "PRAGMA legacy_alter_table would have no effect, because its stream ends with it; send it in the "
+             "transaction");
+    else
+        r->e->stream.has_legacy_alter = is_on != 0;
+}
+
+/* A pragma acts when it is compiled. It counts only if it was also run. */
 static void after_pragma(struct run *r, const struct statement *s)
 {
     struct hf_engine *e = r->e;
@@ -570,6 +600,9 @@ static void after_pragma(struct run *r, const struct statement *s)
     e->has_foreign_keys = is_on != 0;
     e->stream.foreign_keys_off = is_on == 0;
     e->has_run_pragma = true;
+    if (counts)
+        take_legacy_alter(r, s);
+    sqlite3_db_config(e->db, SQLITE_DBCONFIG_LEGACY_ALTER_TABLE, (int)e->stream.has_legacy_alter, (int *)NULL);
     if (hf_guard_seen(e->guard) & HF_GUARD_RECURSION) {
         const char *refusal =
             counts ? triggers_take_recursion(e, r->is_whole_stream && s->step->kind == HF_STEP_EXECUTE) : NULL;
@@ -690,6 +723,10 @@ static void run_statement(struct run *r, struct statement *s)
         fail(r, SQLITE_ERROR, "transaction statements are not allowed inside MULTI, HF.TXN, HF.ONCE or HF.FENCED");
     else if (s->kind == STATEMENT_VACUUM_INTO)
         fail(r, SQLITE_ERROR, "VACUUM INTO is not supported; holdfast export --sqlite copies the database");
+    else if (runs && s->kind == STATEMENT_OTHER && !keeps_rows && foreign_keys_would_cascade(e, sql))
+        fail(r, SQLITE_CONSTRAINT_FOREIGNKEY,
+             "DROP TABLE would delete or change the rows that refer to the table; to keep them, send PRAGMA "
+             "foreign_keys = OFF before the transaction, or else delete the table's rows first");
     else if (runs && s->kind == STATEMENT_OTHER && e->config.is_writer && e->caller.has_trigger_level)
         run_watched(r, s);
     else

@@ -26,7 +26,7 @@ static const char *parse_condition(void)
 
 START_TEST(a_request_is_read_as_written_and_refused_if_cut)
 {
-    const struct hf_sql_stream stream = {HF_SQL_OPEN_READ, 1, 2, 3, true, -4, 5, 6, HF_SQL_RECURSION_ON};
+    const struct hf_sql_stream stream = {HF_SQL_OPEN_READ, 1, 2, 3, true, -4, 5, 6, HF_SQL_RECURSION_ON, true};
     struct hf_pipeline pipeline;
     struct hf_sql_value value;
     struct hf_reader args;
@@ -41,7 +41,7 @@ START_TEST(a_request_is_read_as_written_and_refused_if_cut)
     ck_assert_ptr_null(hf_pipeline_parse(hf_buf_slice(&bytes), &pipeline));
     ck_assert(pipeline.flags == HF_PIPELINE_CLOSE && pipeline.count == 1 && pipeline.stream.foreign_keys_off);
     ck_assert(pipeline.stream.turn == 3 && pipeline.stream.last_rowid == -4 && pipeline.stream.total_changes == 6);
-    ck_assert(pipeline.stream.recursion == HF_SQL_RECURSION_ON);
+    ck_assert(pipeline.stream.recursion == HF_SQL_RECURSION_ON && pipeline.stream.has_legacy_alter);
     ck_assert(hf_step_next(&pipeline.steps, &step) && hf_slice_is(step.sql, "SELECT :a"));
     args = hf_reader(step.args);
     ck_assert(hf_sql_arg_next(&args, &name, &value) && hf_slice_is(name, "a") && value.real == 0.1);
