@@ -261,6 +261,12 @@ static bool commit(struct hf_apply_ctx *cx, const struct hf_pages_change *change
     bool runs =
         hf_reader_left(&rows) != 0 && !(hf_store_pages_selected(cx->store).options & HF_PAGES_DISCARDS_COMMANDS);
 
+    if (runs && (hf_store_pages_selected(cx->store).options & HF_PAGES_REFUSES_COMMANDS)) {
+        hf_reply_error(error,
+                       "ERR this SQL database refuses the rows of hf_commands, as a copy does by default; choose with "
+                       "SQL.DATABASE ALTER name COMMANDS RUN|DISCARD (the transaction was rolled back)");
+        return false;
+    }
     if (runs && !sql_apply_commands(cx, commands, in, error))
         return false;
     (void)hf_store_pages_patch(cx->store, change);

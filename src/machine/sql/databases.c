@@ -101,6 +101,7 @@ static const struct option {
     uint8_t bit;
 } options[] = {
     {"COMMANDS", "commands", "run", "discard", HF_PAGES_DISCARDS_COMMANDS},
+    {"COMMANDS", "commands", NULL, "refuse", HF_PAGES_REFUSES_COMMANDS},
     {"RECURSIVETRIGGERS", "recursive-triggers", "off", "on", HF_PAGES_RECURSIVE_TRIGGERS},
 };
 #define N_OPTIONS (sizeof options / sizeof options[0])
@@ -116,7 +117,7 @@ static bool parse_switches(const struct hf_args *args, uint32_t n_others, struct
 
         if (at != 0 && hf_slice_is(args->at[at], o->on))
             out->on |= o->bit;
-        else if (at != 0 && hf_slice_is(args->at[at], o->off))
+        else if (at != 0 && o->off != NULL && hf_slice_is(args->at[at], o->off))
             out->off |= o->bit;
         else
             continue;
@@ -128,7 +129,7 @@ static bool parse_switches(const struct hf_args *args, uint32_t n_others, struct
 static int plan_switches(struct hf_plan *plan, struct hf_pages_switches switches)
 {
     if ((switches.on | switches.off) != 0) {
-        plan->level = HF_LEVEL_TRIGGERS;
+        plan->level = switches.on & HF_PAGES_REFUSES_COMMANDS ? HF_LEVEL_REBUILDS : HF_LEVEL_TRIGGERS;
         hf_buf_put_u8(&plan->payload, switches.on);
         hf_buf_put_u8(&plan->payload, switches.off);
     }
@@ -143,6 +144,8 @@ static struct hf_pages_switches read_switches(struct hf_reader *in)
         switches.on = hf_read_u8(in);
         switches.off = hf_read_u8(in);
     }
+    if ((switches.on | switches.off) & HF_PAGES_COMMANDS) /* the value replaces the others */
+        switches.off |= (uint8_t)(HF_PAGES_COMMANDS & ~switches.on);
     return switches;
 }
 
@@ -257,6 +260,11 @@ static void apply_create(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     struct hf_pages_copy c = read_creation(in);
 
     c.switches = read_switches(in);
+    /* The commands of a copy would change the keys and topics of its source. */
+    if (c.source.len != 0 && !(c.switches.off & HF_PAGES_COMMANDS) && hf_store_level(cx->store) >= HF_LEVEL_REBUILDS) {
+        c.switches.on |= HF_PAGES_REFUSES_COMMANDS;
+        c.switches.off |= HF_PAGES_DISCARDS_COMMANDS;
+    }
     c.id = cx->revision;
     c.is_first = true;
     c.n_pages = COPY_STEP_PAGES;
@@ -541,7 +549,7 @@ static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct
     .name = "sql.database|" name_, .op = (op_), .level = HF_LEVEL_DATABASES, .arity = (arity_),                        \
     .flags = HF_CMD_WRITE | HF_CMD_ADMIN | HF_CMD_NO_MULTI | (flags_), .plan = (plan_), .apply = (apply_),             \
     .audit = {.kind = HF_AUDIT_SCHEMA, .first = 2}
-#define SWITCHES "[COMMANDS (RUN | DISCARD)] [RECURSIVETRIGGERS (ON | OFF)]"
+#define SWITCHES "[COMMANDS (RUN | DISCARD | REFUSE)] [RECURSIVETRIGGERS (ON | OFF)]"
 #define DOC(...) HF_DOC(HF_GROUP_SQL, "0.4.0", __VA_ARGS__)
 
 static const struct hf_command subcommands[] = {
@@ -550,7 +558,7 @@ static const struct hf_command subcommands[] = {
      DOC("O(log N) with N the number of databases, plus the size of the source",
          "name:string [FROM source:string] [MAXBYTES bytes:string] " SWITCHES,
          "Creates an empty SQL database, or a consistent copy of another one. MAXBYTES limits its size. A copy "
-         "inherits the other options unless they are given.")},
+         "inherits RECURSIVETRIGGERS, and has COMMANDS REFUSE, unless they are given.")},
     {WRITE("alter", HF_OP_SQL_ALTER, -5, HF_CMD_TENANT, plan_alter, apply_alter), .visit = visit_name,
      .slot = slot_of_name,
      DOC("O(log N) with N the number of databases", "name:string [MAXBYTES bytes:string] " SWITCHES,

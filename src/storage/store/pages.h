@@ -90,7 +90,10 @@ static inline uint64_t hf_pages_diff_count(struct hf_slice diffs)
 enum hf_pages_option {
     HF_PAGES_DISCARDS_COMMANDS = 1,  /* the rows of hf_commands do not run */
     HF_PAGES_RECURSIVE_TRIGGERS = 2, /* the default of that pragma is ON */
+    HF_PAGES_REFUSES_COMMANDS = 4,   /* a transaction with such rows fails; needs HF_LEVEL_REBUILDS */
 };
+/* At most one of them is set. */
+#define HF_PAGES_COMMANDS (HF_PAGES_DISCARDS_COMMANDS | HF_PAGES_REFUSES_COMMANDS)
 /* The options to turn on and off. */
 struct hf_pages_switches {
     uint8_t on, off;

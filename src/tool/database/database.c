@@ -44,7 +44,7 @@ static void print_help(void)
            "Each migration is one transaction, which also records it in the database's table holdfast_migrations.\n"
            "A failure is reported, and the other databases continue. The command can be run again at any time.\n\n"
            "      --max-bytes SIZE        limit the size of the database, such as 100mb; 0 removes its own limit\n"
-           "      --commands run|discard  what happens to the rows of hf_commands; discard them for a rehearsal\n"
+           "      --commands run|discard  what happens to the rows of hf_commands; without it, a copy refuses them\n"
            "      --recursive-triggers on|off\n"
            "                              the default of that pragma; if on, REPLACE fires delete triggers\n"
            "      --from SOURCE           copy this database\n"
@@ -96,8 +96,9 @@ static void add_row(void *data, const struct hf_tool_sql_database *database)
 
 static void print_options(unsigned options, bool is_json)
 {
-    if (options & HF_PAGES_DISCARDS_COMMANDS)
-        printf(is_json ? ",\"commands\":\"discard\"" : "  commands=discard");
+    if (options & HF_PAGES_COMMANDS)
+        printf(is_json ? ",\"commands\":\"%s\"" : "  commands=%s",
+               options & HF_PAGES_DISCARDS_COMMANDS ? "discard" : "refuse");
     if (options & HF_PAGES_RECURSIVE_TRIGGERS)
         printf(is_json ? ",\"recursive-triggers\":\"on\"" : "  recursive-triggers=on");
 }
@@ -250,7 +251,7 @@ static int run_create(struct call *c)
     int code = create(c);
 
     if (code == HF_TOOL_OK && c->copy.source && !has_chosen)
-        database_warn_of_commands(c->tool, c->operands[1], c->copy.source);
+        hf_import_protect_source(c->tool, c->operands[1]);
     return code;
 }
 

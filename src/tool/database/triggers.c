@@ -1,62 +1,12 @@
 /* triggers.c: see triggers.h. */
 #include "database/triggers.h"
 
-#include "base/line.h"
-#include "store/pages.h"
 #include "tool/lost_triggers.h"
 #include "tool/sql_database.h"
 
 #include <inttypes.h>
 
-#define NAMES_SHOWN   5u
 #define DISMISS_BATCH 100u
-
-/* ---- copies ---------------------------------------------------------------------------------------------- */
-
-/* Returns false if the query has failed. */
-static bool find_commanding_triggers(struct hf_tool *tool, const char *database, struct hf_line *names)
-{
-    static const char query[] =
-        "SELECT name FROM sqlite_schema WHERE type = 'trigger' AND instr(lower(sql), 'hf_commands') ORDER BY 1";
-    struct hf_tool_request r = {0};
-    const redisReply *rows;
-    bool is_ok;
-
-    hf_tool_add_sql(&r, database, WORDS(W("SQL.QUERY"), W(query)));
-    is_ok = hf_tool_send(tool, &r, HF_TOOL_ALWAYS) == HF_TOOL_ANSWERED && !hf_tool_is_error(r.replies[0], NULL);
-    rows = is_ok ? hf_tool_field(r.replies[0], "rows") : NULL;
-    for (size_t i = 0; i < hf_tool_count(rows) && i <= NAMES_SHOWN; i++) {
-        struct hf_slice name = i < NAMES_SHOWN ? hf_tool_bytes(hf_tool_at(hf_tool_at(rows, i), 0)) : W("...");
-
-        hf_line_put_str(names, i != 0 ? ", " : "");
-        hf_line_put_escaped(names, (const char *)name.ptr, name.len, false);
-    }
-    hf_tool_request_free(&r);
-    return is_ok;
-}
-
-/* A user who may make a copy can read the source, but not necessarily the copy. */
-void database_warn_of_commands(struct hf_tool *tool, const char *copy, const char *source)
-{
-    struct hf_line names = {0};
-    unsigned options;
-
-    if (!find_commanding_triggers(tool, copy, &names) && !find_commanding_triggers(tool, source, &names))
-        hf_tool_error("warning: cannot check whether triggers of %s use hf_commands; see --commands", copy);
-    if (names.len == 0)
-        return;
-    if (hf_tool_get_sql_options(tool, copy, &options) && (options & HF_PAGES_DISCARDS_COMMANDS))
-        hf_tool_error("warning: like %s, the copy discards the hf_commands of its triggers (%.*s). To run them: "
-                      "holdfast database alter %s --commands run",
-                      source, (int)names.len, names.text, copy);
-    else
-        hf_tool_error(
-            "warning: the copy has triggers that use hf_commands (%.*s), so a write to it can change the same keys and "
-            "topics as one to %s. To prevent that: holdfast database alter %s --commands discard",
-            (int)names.len, names.text, source, copy);
-}
-
-/* ---- notices --------------------------------------------------------------------------------------------- */
 
 struct notices {
     struct hf_tool *tool;

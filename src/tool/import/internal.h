@@ -279,6 +279,8 @@ struct hf_store *import_find_database(struct import *im, const struct import_sou
 bool import_check_copy(struct import *im);
 /* Creates the target of a file if it is absent, and reports whether it has. A failure sets `exit`. */
 bool import_create_if_absent(struct import *im);
+/* Reports whether a trigger of the database uses hf_commands. */
+bool import_has_commands(struct hf_tool *tool, const char *database);
 /* Returns the exit code. */
 int import_tables(struct import *im, const struct import_source *s);
 

@@ -4,6 +4,8 @@
 
 #include "base/mem.h"
 #include "data/export_sqlite.h"
+#include "entry/entry.h"
+#include "tool/info.h"
 #include "tool/sql_database.h"
 
 #include <errno.h>
@@ -78,6 +80,51 @@ bool import_create_if_absent(struct import *im)
     return !is_dry;
 }
 
+/* A user who may not run INFO learns of a lower level from the refused command. */
+static bool can_refuse_commands(struct hf_tool *tool)
+{
+    struct hf_tool_request r = {0};
+    bool can;
+
+    hf_tool_add(&r, WORDS(W("INFO")));
+    can = hf_tool_send(tool, &r, HF_TOOL_ALWAYS) != HF_TOOL_ANSWERED || hf_tool_is_error(r.replies[0], NULL) ||
+          hf_info_number(r.replies[0], "feature_level") >= HF_LEVEL_REBUILDS;
+    hf_tool_request_free(&r);
+    return can;
+}
+
+bool import_has_commands(struct hf_tool *tool, const char *database)
+{
+    static const char query[] =
+        "SELECT 1 FROM sqlite_schema WHERE type = 'trigger' AND instr(lower(sql), 'hf_commands') LIMIT 1";
+    struct hf_tool_request r = {0};
+    bool has;
+
+    hf_tool_add_sql(&r, database, WORDS(W("SQL.QUERY"), W(query)));
+    has = hf_tool_send(tool, &r, HF_TOOL_ALWAYS) == HF_TOOL_ANSWERED && !hf_tool_is_error(r.replies[0], NULL) &&
+          hf_tool_count(hf_tool_field(r.replies[0], "rows")) != 0;
+    hf_tool_request_free(&r);
+    return has;
+}
+
+void hf_import_protect_source(struct hf_tool *tool, const char *copy)
+{
+    const struct hf_slice words[] = {W("SQL.DATABASE"), W("ALTER"), W(copy), W("COMMANDS"), W("REFUSE")};
+    unsigned options;
+
+    if (!import_has_commands(tool, copy))
+        return;
+    if (hf_tool_get_sql_options(tool, copy, &options) && !(options & HF_PAGES_COMMANDS) && can_refuse_commands(tool) &&
+        hf_tool_change_sql_database(tool, words, 5) == HF_TOOL_OK)
+        options |= HF_PAGES_REFUSES_COMMANDS;
+    hf_tool_error("triggers of %s use hf_commands, %s; choose with: holdfast database alter %s --commands run|discard",
+                  copy,
+                  options & HF_PAGES_REFUSES_COMMANDS    ? "so writes that fire them fail"
+                  : options & HF_PAGES_DISCARDS_COMMANDS ? "which it discards"
+                                                         : "which can change the keys and topics of its source",
+                  copy);
+}
+
 /* An existing database keeps its options, so that an import cannot make a rehearsal run its commands. */
 static int import_into_existing(struct import *im, struct hf_pages_snapshot *snapshot)
 {
@@ -88,7 +135,8 @@ static int import_into_existing(struct import *im, struct hf_pages_snapshot *sna
 
     if (code != HF_TOOL_OK || snapshot->options == 0 || !hf_tool_get_sql_options(im->tool, name, &own))
         return code;
-    for (size_t i = 0, n = hf_tool_sql_option_words(snapshot->options & ~own, 0, words); i < n; i += 2)
+    for (size_t i = 0, n = hf_tool_sql_option_words(snapshot->options & ~(own | HF_PAGES_REFUSES_COMMANDS), 0, words);
+         i < n; i += 2)
         hf_tool_error(
             "warning: the source has the option %s %s, which the database %s lacks; see holdfast database alter",
             (const char *)words[i].ptr, (const char *)words[i + 1].ptr, name);
@@ -105,6 +153,10 @@ static int create_and_import(struct import *im, struct hf_pages_snapshot *snapsh
 
     if (copy && max_bytes != 0 && bytes > max_bytes)
         return hf_tool_fail(HF_TOOL_FAILED, "the source has %" PRIu64 " bytes, which is more than --max-bytes", bytes);
+    if (copy && ((copy->switches.on | copy->switches.off) & HF_PAGES_COMMANDS))
+        options &= ~(unsigned)HF_PAGES_COMMANDS;
+    else if (copy && can_refuse_commands(im->tool))
+        options = (options & ~(unsigned)HF_PAGES_COMMANDS) | HF_PAGES_REFUSES_COMMANDS;
     code = change(im, "CREATE", bytes > max_bytes ? 0 : max_bytes,
                   copy ? hf_pages_switched(options, copy->switches) : options);
     if (code != HF_TOOL_OK)

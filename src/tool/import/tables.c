@@ -338,14 +338,20 @@ static int run(struct transfer *t)
     return im->exit == HF_TOOL_FAILED ? HF_TOOL_FAILED : HF_TOOL_OK;
 }
 
-/* The file has passed its checks. A new database is never dropped, because another client may have written to it. */
+/* The file has passed its checks. A new database is never dropped, because another client may have written to it.
+ * A file may be the export of another database, which is likely if it brings the first triggers that send commands. */
 static int create_and_run(struct transfer *t)
 {
+    struct hf_tool *tool = t->im->tool;
+    bool may_be_copy = hf_tool_is_named_database(tool->sql_database) && !t->im->plan->copy && !t->im->plan->is_dry &&
+                       !import_has_commands(tool, tool->sql_database);
     bool is_new = t->state.n_pages != 0 && import_create_if_absent(t->im);
     int code = t->im->exit == HF_TOOL_OK ? run(t) : t->im->exit;
 
     if (is_new && code != HF_TOOL_OK)
-        hf_tool_error("the database %s was created, and remains", t->im->tool->sql_database);
+        hf_tool_error("the database %s was created, and remains", tool->sql_database);
+    if (may_be_copy && code == HF_TOOL_OK)
+        hf_import_protect_source(tool, tool->sql_database);
     return code;
 }
 

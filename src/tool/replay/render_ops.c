@@ -888,7 +888,9 @@ static void sql_switches(struct hf_renderer *r)
         return;
     on = hf_read_u8(&r->in);
     given = on | hf_read_u8(&r->in);
-    if (given & HF_PAGES_DISCARDS_COMMANDS)
+    if (on & HF_PAGES_REFUSES_COMMANDS)
+        render_layout(r, "COMMANDS REFUSE");
+    else if (given & HF_PAGES_DISCARDS_COMMANDS)
         render_layout(r, (on & HF_PAGES_DISCARDS_COMMANDS) ? "COMMANDS DISCARD" : "COMMANDS RUN");
     if (given & HF_PAGES_RECURSIVE_TRIGGERS)
         render_layout(r, (on & HF_PAGES_RECURSIVE_TRIGGERS) ? "RECURSIVETRIGGERS ON" : "RECURSIVETRIGGERS OFF");

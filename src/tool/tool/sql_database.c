@@ -59,6 +59,7 @@ static const char *describe_error(const redisReply *reply)
 static unsigned options_of(const redisReply *map)
 {
     return (strcmp(hf_tool_text(map, "commands"), "discard") == 0 ? HF_PAGES_DISCARDS_COMMANDS : 0u) |
+           (strcmp(hf_tool_text(map, "commands"), "refuse") == 0 ? HF_PAGES_REFUSES_COMMANDS : 0u) |
            (strcmp(hf_tool_text(map, "recursive-triggers"), "on") == 0 ? HF_PAGES_RECURSIVE_TRIGGERS : 0u);
 }
 
@@ -169,9 +170,11 @@ size_t hf_tool_sql_option_words(unsigned on, unsigned off, struct hf_slice *word
 {
     size_t n = 0;
 
-    if ((on | off) & HF_PAGES_DISCARDS_COMMANDS) {
+    if ((on | off) & HF_PAGES_COMMANDS) {
         words[n++] = W("COMMANDS");
-        words[n++] = W((on & HF_PAGES_DISCARDS_COMMANDS) ? "DISCARD" : "RUN");
+        words[n++] = W((on & HF_PAGES_DISCARDS_COMMANDS)  ? "DISCARD"
+                       : (on & HF_PAGES_REFUSES_COMMANDS) ? "REFUSE"
+                                                          : "RUN");
     }
     if ((on | off) & HF_PAGES_RECURSIVE_TRIGGERS) {
         words[n++] = W("RECURSIVETRIGGERS");
