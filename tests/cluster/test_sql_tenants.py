@@ -280,7 +280,7 @@ AS_PRISMA = """/*
   Warnings: it's required now;
 */
 PRAGMA defer_foreign_keys=ON;
-PRAGMA foreign_keys=OFF;
+PRAGMA foreign_keys=OFF; DROP TRIGGER welcome;
 CREATE TABLE "new_User" ("id" INTEGER NOT NULL PRIMARY KEY, "email" TEXT NOT NULL);
 INSERT INTO "new_User" SELECT * FROM "User";
 DROP TABLE "User";
@@ -360,8 +360,41 @@ def check_foreign_keys(node, folder):
     assert select(node, "m-a", "SELECT count(*) FROM User") == [(1,)]
     run(node, "sql", "--sql-database", "m-a", "PRAGMA foreign_keys = OFF; INSERT INTO Post VALUES (7, 7)")
     migrate(node, "m-a", write(folder, "tolerant.sql", "PRAGMA foreign_keys = OFF; UPDATE User SET age = 19;"))
-    migrate(node, "m-b", write(folder, "cascade.sql", "DELETE FROM User;"))
-    assert select(node, "m-b", "SELECT count(*) FROM Post") == [(0,)]
+    rebuild = "CREATE TABLE new(id INTEGER PRIMARY KEY); INSERT INTO new SELECT id FROM User; DROP TABLE User;" \
+              "ALTER TABLE new RENAME TO User;"
+    on = "PRAGMA foreign_keys = ON;"
+    for i, text in enumerate((rebuild, rebuild + on, f"BEGIN; {on} {rebuild} COMMIT", "REPLACE INTO User VALUES (1)")):
+        migrate(node, "m-b", write(folder, f"keeps{i}.sql", text))
+        assert select(node, "m-b", "SELECT author FROM Post") == [(1,)], text
+    for database, text in ("m-b", "DELETE FROM User;"), ("m-c", "DROP TABLE User;"):
+        assert "foreign_keys = ON" in refused(node, "database", "migrate", database, write(folder, "cascade.sql", text))
+        migrate(node, database, write(folder, "cascade.sql", on + text))
+        assert select(node, database, "SELECT count(*) FROM Post") == [(0,)]
+
+
+def check_reversals(node, folder):
+    create(node, "r")
+    for name in "1_a.rollback", "1_a.DOWN", "1.undo.a", "U1__a", "revert":
+        write(folder, f"reversals/{name}.sql", "DROP TABLE a;")
+    assert "revert migrations" in refused(node, "database", "migrate", "r", f"{folder}/reversals/U1__a.sql")
+    write(folder, "reversals/1_a.sql", "-- Up\nCREATE TABLE a(v,\n-- Down\nw);\n-- Down\nDROP TABLE a;")
+    write(folder, "reversals/2_shut_down.sql", "-- Down\nINSERT INTO a VALUES (1, 2);\n-- //@UNDO\nDROP TABLE a;")
+    migrate(node, "r", *sorted(pathlib.Path(folder, "reversals").iterdir()))
+    assert applied(node, "r") == ["1_a", "2_shut_down"] and select(node, "r", "SELECT * FROM a") == [(1, 2)]
+    write(folder, "reversals/1_a-down.sql", "DELETE FROM a;")
+    assert "1_a-down may revert 1_a" in refused(node, "database", "migrate", "r", f"{folder}/reversals")
+    write(folder, "reversals/1_a-down.sql", "-- migrate:up\nDELETE FROM a;")
+    assert migrate(node, "r", f"{folder}/reversals")["migrated"] == 1
+
+
+def check_literals(node, folder):
+    text = "a\rb\r\nc\n\ufeffd"
+    for i, (end, expected) in enumerate((("\n", text), ("\r\n", text.replace("\r\n", "\n")))):
+        file = write(folder, f"literal{i}.sql", f"DROP TABLE IF EXISTS l;{end}"
+                     f"CREATE TABLE l AS SELECT '{text}' AS \"{text}\";{end}")
+        for args in ("database", "migrate", "r", file), ("sql", "--sql-database", "r", f".read {file}"):
+            run(node, *args)
+            assert select(node, "r", "SELECT * FROM l, (SELECT name FROM pragma_table_info('l'))") == [(expected,) * 2]
 
 
 def check_bad_input(node, folder):
@@ -375,7 +408,7 @@ def check_bad_input(node, folder):
     assert "cannot read" in refused(node, "database", "migrate", "other", f"{folder}/absent.sql")
     assert "no database matches" in refused(node, "database", "migrate", "absent-*", good)
     assert "NODATABASE" in refused(node, "database", "migrate", "absent", good)
-    deferred = write(folder, "deferred.sql", """CREATE TABLE p(id INTEGER PRIMARY KEY); COMMIT;
+    deferred = write(folder, "deferred.sql", """PRAGMA foreign_keys=1; CREATE TABLE p(id INTEGER PRIMARY KEY); COMMIT;
         CREATE TABLE c(p REFERENCES p DEFERRABLE INITIALLY DEFERRED); INSERT INTO c VALUES (1);""")
     assert "FOREIGN KEY constraint failed" in refused(node, "database", "migrate", "other", deferred)
     assert select(node, "other", "SELECT name FROM sqlite_schema") == []
@@ -393,6 +426,8 @@ def test_migrations_are_atomic_and_run_once():
         check_failures_and_reruns(c.leader(), c.dir)
         check_order(c.leader(), c.dir)
         check_foreign_keys(c.leader(), c.dir)
+        check_reversals(c.leader(), c.dir)
+        check_literals(c.leader(), c.dir)
         check_bad_input(c.leader(), c.dir)
 
 

@@ -21,6 +21,7 @@ REBUILD = [TABLE.replace("orders", "`__new`"), "INSERT INTO __new SELECT * FROM 
            "ALTER TABLE `__new` RENAME TO `orders`"]
 RENAME = "ALTER TABLE orders RENAME TO old"
 ON = "PRAGMA recursive_triggers = ON"
+ALLOW = "-- migrate:allow-lost-triggers"
 BOTH = {"commands": "discard", "recursive-triggers": "on"}
 names = (f"db{i}" for i in itertools.count())
 
@@ -101,9 +102,7 @@ def test_a_database_can_discard_its_commands():
     checked_pipeline(node.conn(), [["MULTI"], *commands("safe", [REPLACE]), ["INCR", "beside"], ["EXEC"]])
     assert node.call("MGET", name, "beside") == [b"1", b"1"]
 
-    assert "discards the hf_commands" in run(node, "database", "create", "second", "--from", "safe")
-    assert described(node, "second") == BOTH
-    assert "hf_commands (capture)" in run(node, "database", "create", "tenant", "--from", name)
+    node.call("SQL.DATABASE", "CREATE", "tenant", "FROM", name, "COMMANDS", "RUN")
     execute(node, "tenant", REPLACE, "DROP TRIGGER capture")
     assert run(node, "database", "create", "plain", "--from", "tenant") == "OK\n"
     run(node, "database", "alter", "safe", "--commands", "run")
@@ -116,6 +115,38 @@ def test_a_database_can_discard_its_commands():
             assert error_of(node, "SQL.DATABASE", verb, "safe", *words.split()) == "ERR syntax error"
     assert error_of(node, "SQL.DATABASE", "ALTER", "absent", "COMMANDS", "RUN").startswith("NODATABASE")
     assert "run or discard" in run(node, "database", "alter", "safe", "--commands", "off", code=2)
+
+
+def test_a_copy_refuses_commands_until_its_owner_chooses():
+    node = shared_node()
+    name = create(node)
+    execute(node, name, "INSERT INTO orders VALUES (2, zeroblob(3000000))")
+    copies = [f"{name}-{way}" for way in ("command", "tool", "backup", "file", "existing", "of-rehearsal")]
+    node.call("SQL.DATABASE", "CREATE", copies[0], "FROM", name)
+    node.call("SQL.DATABASE", "CREATE", copies[4])
+    with tempfile.TemporaryDirectory() as folder:
+        backup, file = f"{folder}/backup.zst", f"{folder}/export.db"
+        run(node, "backup", "--out", backup)
+        run(node, "export", "--sqlite", file, "--sql-database", name)
+        run(node, "database", "create", f"{name}-rehearsal", backup, "--from", name, "--commands", "discard")
+        for args in (("database", "create", copies[1], "--from", name),
+                     ("database", "create", copies[2], backup, "--from", name),
+                     *(("import", file, "--sql-database", copy) for copy in copies[3:5]),
+                     ("database", "create", copies[5], "--from", f"{name}-rehearsal")):
+            assert "writes that fire them fail" in run(node, *args), args
+        assert "hf_commands" not in run(node, "import", file, "--sql-database", name, "--existing", "replace")
+    assert described(node, name) == {} and run(node, "database", "list", copies[0]).endswith("commands=refuse\n")
+    for copy in copies:
+        assert described(node, copy) == {"commands": "refuse"}, copy
+        assert "COMMANDS RUN|DISCARD" in error_of(node, *commands(copy, [REPLACE])[0])
+        assert "COMMANDS RUN|DISCARD" in str(pipeline(node.conn(), ["MULTI"], *commands(copy, [REPLACE]), ["EXEC"]))
+        execute(node, copy, "UPDATE orders SET data = 7")
+        assert node.call("SQL.QUERY", "DATABASE", copy, "SELECT * FROM orders")[3] == [[2, 7]]
+    for choice, expected in ("DISCARD", b"1"), ("REFUSE", b"1"), ("RUN", b"2"):
+        node.call("SQL.DATABASE", "ALTER", copies[0], "COMMANDS", choice)
+        assert described(node, copies[0]).get("commands", "run") == choice.lower()
+        assert choice == "REFUSE" or node.call(*commands(copies[0], [REPLACE])[0])
+        assert node.call("GET", name) == expected
 
 
 def test_the_pragma_belongs_to_its_stream_and_the_switch_acts_at_the_commit():
@@ -170,13 +201,12 @@ def test_the_server_and_the_tool_find_the_same_losses():
         apart, nested, whole = (create(node) for _ in range(3))
         execute(node, apart, *statements)
         checked_pipeline(conn, [["MULTI"], *commands(nested, statements), ["EXEC"]])
-        said = migrate(node, whole, statements, "--require-triggers", code=int(loses))
+        said = migrate(node, whole, statements, code=int(loses))
         if loses:
             assert "its trigger capture; the migration was undone" in said and not lost(node, whole), said
             execute(node, whole, REPLACE)
             assert node.call("GET", whole) == b"1"
-            said = migrate(node, whole, statements)
-            assert "its trigger capture" in said and "1 trigger lost" in said, said
+            migrate(node, whole, [ALLOW, *statements])
         assert [lost(node, name) for name in (apart, nested, whole)] == [["capture"] * loses] * 3, statements
         assert node.call("SQL.QUERY", "DATABASE", whole, "SELECT name FROM holdfast_migrations")[3] == [[b"1"]]
 
@@ -193,7 +223,7 @@ def test_the_tool_follows_savepoints():
     node = shared_node()
     for undone, kept, loses in (["DROP TRIGGER capture"], REBUILD, True), (REBUILD, [], False):
         statements = ["SAVEPOINT s", *undone, "ROLLBACK TO s", *kept, "RELEASE s"]
-        said = migrate(node, create(node), statements, "--require-triggers", code=int(loses))
+        said = migrate(node, create(node), statements, code=int(loses))
         assert ("its trigger capture" in said) == loses, said
 
 
@@ -212,7 +242,7 @@ def test_a_migration_does_not_notice_the_statements_of_the_tool():
         name = next(names)
         node.call("SQL.DATABASE", "CREATE", name)
         execute(node, name, *setup)
-        migrate(node, name, statements, "--require-triggers", pragma=pragma)
+        migrate(node, name, statements, pragma=pragma)
         with tempfile.NamedTemporaryFile() as file:
             for script in ([*setup, f"CREATE TABLE holdfast_migrations AS SELECT '{record}' name, '' applied_at"],
                            [f"PRAGMA {pragma}", *statements]):
@@ -245,8 +275,7 @@ def test_notices_are_bounded_private_and_can_be_dismissed():
     run(node, "database", "dismiss", "*")
     template = create(node)
     checked_pipeline(node.conn(), [["SQL.DATABASE", "CREATE", f"shop-{i}", "FROM", template] for i in range(120)])
-    said = migrate(node, "shop-*", REBUILD)
-    assert said.count("its trigger") == 20 and "120 triggers lost" in said, said
+    migrate(node, "shop-*", [ALLOW, *REBUILD])
     said = run(node, "status")
     assert said.count("its trigger capture") == 5 and "120 triggers were lost" in said, said
     assert json.loads(run(node, "status", "--json"))["lost_triggers"] == node.counter("sql_lost_triggers") == 120
@@ -262,7 +291,9 @@ def test_notices_are_bounded_private_and_can_be_dismissed():
     assert "trigger" not in run(node, "status")
 
     many = [trigger(name=f'"\x1b{"é" * 100}{i}"') for i in range(600)]
-    assert "\x1b" not in migrate(node, template, many + REBUILD) + run(node, "status")
+    assert "\x1b" not in migrate(node, template, many + REBUILD, code=1)
+    migrate(node, template, [ALLOW, *many, *REBUILD])
+    assert "\x1b" not in run(node, "status")
     assert len(lost(node, template)) == 512
 
 
@@ -296,9 +327,8 @@ def test_options_return_from_a_backup():
         backup = f"{folder}/backup.zst"
         run(node, "backup", "--out", backup)
         assert BOTH.items() <= json.loads(run(node, "database", "list", name, backup, "--json", "--quiet"))[0].items()
-        assert "(capture)" in run(node, "database", "create", "saved", backup, "--from", name,
-                                  "--recursive-triggers", "off")
-        assert described(node, "saved") == {"commands": "discard"}
+        run(node, "database", "create", "saved", backup, "--from", name, "--recursive-triggers", "off")
+        assert described(node, "saved") == {"commands": "refuse"}
         node.call("SQL.DATABASE", "DROP", name)
         run(node, "import", backup, "--sql-database", name)
         assert described(node, name) == BOTH
@@ -318,8 +348,8 @@ def test_options_and_notices_follow_a_split():
         wait_for("both notices", lambda: as_map(node.call("HF.SPACE"))["lost-triggers"] == 2)
         assert [each.counter("sql_lost_triggers") for each in c.nodes] == [1, 1]
         execute(node, "a", trigger())
-        assert "(capture)" in run(node, "database", "create", "c", "--from", "a")
-        assert described(node, "a") == described(node, "c") == BOTH
+        assert "hf_commands" in run(node, "database", "create", "c", "--from", "a")
+        assert described(node, "a") == BOTH and described(node, "c") == {**BOTH, "commands": "refuse"}
         c.members_of(1)[0].kill()
         wait_for("the remaining notice", lambda: "SQL database b: the table" in tool(*at(node), "status")[1])
 
@@ -336,7 +366,8 @@ def test_nothing_is_new_until_the_upgrade():
         upgrade(new)
         wait_for("the transfer", lambda: c.settle() is new or not outcome(old, "HF.TRANSFER", new.name))
         name = create(new)
-        assert "1 trigger lost" in migrate(new, name, REBUILD)
+        assert "was undone" in migrate(new, name, REBUILD, code=1)
+        execute(new, name, *REBUILD)
         for words in "CREATE x COMMANDS DISCARD", f"ALTER {name} RECURSIVETRIGGERS ON", f"DISMISS {name}":
             assert "feature level 7" in error_of(new, "SQL.DATABASE", *words.split()), words
         stream = Stream(old)
@@ -348,6 +379,26 @@ def test_nothing_is_new_until_the_upgrade():
         c.same_digest()
         execute(upgrade(old), name, *REBUILD)
         assert lost(old, name) == ["capture"]
+
+
+def test_copies_and_checksums_of_level_8():
+    with Cluster(1, binary=old_server(8)).with_sql() as c, tempfile.TemporaryDirectory() as folder:
+        node = c.leader()
+        name = create(node)
+        pathlib.Path(folder, "1.sql").write_bytes(b"SELECT 'a\rb\r\r\n\xef\xbb\xbf';\r\n-- Up\n-- Down\nSELECT 2;")
+        # The checksum is that of release 0.6.0.
+        execute(node, name, "CREATE TABLE holdfast_migrations AS SELECT '1' name, '3fb94f076ff2cac1' checksum")
+        assert node.stop() == 0
+        node.binary = HOLDFASTD
+        node.start()
+        c.settle()
+        assert "1 up to date" in run(node, "database", "migrate", name, folder)
+        run(node, "backup", "--out", f"{folder}/backup")
+        for copy, *source in ("now",), ("saved", f"{folder}/backup"):
+            assert "can change the keys" in run(node, "database", "create", copy, *source, "--from", name)
+            assert described(node, copy) == {}
+        assert "feature level 9" in error_of(node, "SQL.DATABASE", "ALTER", name, "COMMANDS", "REFUSE")
+        assert "feature level 9" in refusal(Stream(node).sql, "PRAGMA legacy_alter_table = ON", part=2)
 
 
 if __name__ == "__main__":

@@ -207,7 +207,7 @@ int hf_text_stream_next(struct hf_text_stream *in, struct hf_buf *line, char *wh
         else
             put_utf8(line, c);
         /* Concatenated files have a mark each. */
-        if (line->len == 3 && memcmp(line->data, MARK, 3) == 0)
+        if (line->len == 3 && memcmp(line->data, MARK, 3) == 0 && !in->is_in_literal)
             line->len = 0;
     }
     if (in->has_failed) {

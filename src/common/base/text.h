@@ -37,6 +37,8 @@ struct hf_text_stream {
     int fd;
     bool has_quotes; /* lines are commands as redis-cli reads them: a lone CR inside quotes is data */
     uint64_t number; /* of the line read last, from 1 */
+    /* May be set between lines: a byte order mark at the start of the next one is data. */
+    bool is_in_literal;
     enum hf_text_encoding encoding;
     /* private */
     struct hf_slice source; /* with fd -1 */

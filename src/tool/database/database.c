@@ -54,7 +54,6 @@ static void print_help(void)
            "      --tenants               PATTERN selects tenants, in migrate, notices and dismiss\n"
            "      --dry-run               list the migrations that each database lacks, and change nothing\n"
            "      --record-only           record the migrations as applied, without running them\n"
-           "      --require-triggers      undo a migration that rebuilds a table without its triggers\n"
            "      --jobs N                migrate this many databases concurrently (%d)\n"
            "      --quiet                 do not show progress\n"
            "%s\n"
@@ -307,21 +306,19 @@ static const struct command {
     {"alter", "NAME " PROPERTIES, 1, 1, true, PROPERTY, PROPERTY, run_change},
     {"link", "NAME PATH [--no-check]", 2, 2, true, CHECK, 0, run_link},
     {"drop", "NAME [--yes]", 1, 1, true, CONFIRMATION, 0, run_drop},
-    {"migrate", "[--tenants] PATTERN FILE|DIRECTORY... [--dry-run] [--record-only] [--require-triggers] [--jobs N]", 2,
-     INT32_MAX, false, MIGRATION | TENANTS, 0, run_migrate},
+    {"migrate", "[--tenants] PATTERN FILE|DIRECTORY... [--dry-run] [--record-only] [--jobs N]", 2, INT32_MAX, false,
+     MIGRATION | TENANTS, 0, run_migrate},
     {"notices", "[--tenants] [PATTERN]", 0, 1, false, TENANTS, 0, run_notices},
     {"dismiss", "[--tenants] PATTERN [TRIGGER]", 1, 2, false, TENANTS, 0, run_dismiss},
 };
 
 static int run(struct call *c)
 {
-    unsigned given =
-        (c->max_bytes || c->copy.switches.on || c->copy.switches.off ? PROPERTY : 0) | (c->copy.source ? COPY : 0) |
-        (needs_stored_state(c) ? STATE : 0) | (c->is_confirmed ? CONFIRMATION : 0) |
-        (c->migrate.selects_tenants ? TENANTS : 0) | (c->is_unchecked ? CHECK : 0) |
-        (c->migrate.is_dry || c->migrate.only_records || c->migrate.requires_triggers || c->migrate.jobs != 0
-             ? MIGRATION
-             : 0);
+    unsigned given = (c->max_bytes || c->copy.switches.on || c->copy.switches.off ? PROPERTY : 0) |
+                     (c->copy.source ? COPY : 0) | (needs_stored_state(c) ? STATE : 0) |
+                     (c->is_confirmed ? CONFIRMATION : 0) | (c->migrate.selects_tenants ? TENANTS : 0) |
+                     (c->is_unchecked ? CHECK : 0) |
+                     (c->migrate.is_dry || c->migrate.only_records || c->migrate.jobs != 0 ? MIGRATION : 0);
     int n = 0;
 
     if (c->migrate.selects_tenants && c->tool->tenant)
@@ -386,7 +383,6 @@ int hf_tool_database(struct hf_tool *tool, int argc, char **argv)
         {"--tenants", .flag = &c.migrate.selects_tenants},
         {"--dry-run", .flag = &c.migrate.is_dry},
         {"--record-only", .flag = &c.migrate.only_records},
-        {"--require-triggers", .flag = &c.migrate.requires_triggers},
         {"--jobs", .number = &c.migrate.jobs, .low = 1, .high = MIGRATE_JOBS_MAX},
         {"--quiet", .flag = &c.migrate.is_quiet},
         HF_MOMENT_OPTIONS(&c.copy.from),

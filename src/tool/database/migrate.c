@@ -15,9 +15,8 @@
 #include <pthread.h>
 
 /* The wait for a reply without --timeout. The server limits the time of each statement, but a migration has many. */
-#define REPLY_S 3600
-/* Further lost triggers are only counted, except in JSON. */
-#define WARNINGS_MAX 20u
+#define REPLY_S            3600
+#define SHOWN_TRIGGERS_MAX 20u
 /* The first attempt learns the triggers. A third one is needed only if another client has changed them meanwhile. */
 #define ATTEMPTS_MAX 10u
 
@@ -32,9 +31,9 @@ struct run {
     bool is_json, is_listed;
     pthread_mutex_t lock; /* for the rest, and for the output */
     size_t next;          /* in `names` */
-    uint64_t counts[N_RESULTS], n_done, n_lost;
-    bool is_unavailable;                   /* the cluster has not answered within the tool's patience */
-    struct hf_buf pending, failures, lost; /* elements of JSON arrays */
+    uint64_t counts[N_RESULTS], n_done;
+    bool is_unavailable;             /* the cluster has not answered within the tool's patience */
+    struct hf_buf pending, failures; /* elements of JSON arrays */
     struct hf_tool_progress progress;
 };
 
@@ -50,7 +49,6 @@ struct job {
     const struct migration *current; /* that the error concerns, or NULL */
     uint32_t line;
     struct hf_buf error;
-    struct hf_buf lost;     /* three slices for each lost trigger: the migration, the table and its name */
     struct hf_buf triggers; /* as last returned by a triggers_step */
     bool is_unavailable;
 };
@@ -159,24 +157,13 @@ static struct hf_lost_trigger read_lost(struct hf_reader *rows)
 
 static bool fail_for_triggers(struct job *j, struct hf_step_result *found)
 {
-    for (uint64_t i = 0; i < found->row_count && i < WARNINGS_MAX; i++) {
+    for (uint64_t i = 0; i < found->row_count && i < SHOWN_TRIGGERS_MAX; i++) {
         struct hf_lost_trigger lost = read_lost(&found->rows);
 
         hf_lost_trigger_describe(&j->error, &lost);
         hf_buf_printf(&j->error, "; ");
     }
-    return fail(j, FAILED, "the migration was undone");
-}
-
-static void note_lost(struct job *j, struct hf_step_result *found)
-{
-    for (uint64_t i = 0; i < found->row_count; i++) {
-        struct hf_lost_trigger lost = read_lost(&found->rows);
-
-        hf_buf_put_slice(&j->lost, W(j->current->name));
-        hf_buf_put_slice(&j->lost, lost.table);
-        hf_buf_put_slice(&j->lost, lost.trigger);
-    }
+    return fail(j, FAILED, "the migration was undone. Add CREATE TRIGGER after the rebuild, or DROP TRIGGER before it");
 }
 
 /* Returns whether the migration has stopped because it expected other triggers. */
@@ -227,19 +214,20 @@ static bool apply(struct job *j, size_t i)
             lost = r;
         if (r.status != HF_STEP_FAILED)
             continue;
-        if (lost.row_count != 0 && j->run->options->requires_triggers)
+        if (lost.row_count != 0)
             return fail_for_triggers(j, &lost);
         if (step == m->record_step && hf_slice_is(r.code, "SQLITE_CONSTRAINT"))
             return confirm_record(j, i);
         if (step == m->check_step && hf_slice_is(r.code, "SQLITE_CONSTRAINT"))
-            return fail(j, FAILED, "it would leave rows that violate a foreign key (SQLITE_CONSTRAINT)");
+            return fail(j, FAILED,
+                        "it would leave rows that violate a foreign key; actions such as ON DELETE CASCADE run only if "
+                        "the file begins with PRAGMA foreign_keys = ON and never turns it off (SQLITE_CONSTRAINT)");
         j->line = hf_load_u32(m->lines.data + 4 * (size_t)step);
         fail_step(j, &r);
         if (step <= m->record_step && j->request.is_uncertain[0])
             j->result = UNKNOWN;
         return false;
     }
-    note_lost(j, &lost);
     j->result = MIGRATED;
     return true;
 }
@@ -268,7 +256,7 @@ static void migrate_database(struct job *j)
     bool is_ok;
 
     j->result = CURRENT;
-    j->error.len = j->lost.len = j->triggers.len = j->line = 0;
+    j->error.len = j->triggers.len = j->line = 0;
     if (j->run->options->selects_tenants && !enter_tenant(j))
         return;
     is_ok = read_records(j);
@@ -304,28 +292,6 @@ static void clear_progress(const struct run *run)
 {
     if (run->progress.is_terminal && !run->progress.is_quiet)
         fputs("\r\033[K", stderr);
-}
-
-static void report_lost(struct run *run, const struct job *j)
-{
-    for (struct hf_reader in = hf_reader(hf_buf_slice(&j->lost)); hf_reader_left(&in) != 0; run->n_lost++) {
-        struct hf_slice migration = hf_read_slice(&in), table = hf_read_slice(&in);
-        const struct hf_lost_trigger lost = {W(j->database), table, hf_read_slice(&in)};
-        struct hf_buf text = {0};
-
-        if (run->is_json) {
-            hf_buf_put(&run->lost, ",", run->n_lost != 0);
-            hf_lost_trigger_put_json(&run->lost, &lost);
-        }
-        if (run->n_lost >= WARNINGS_MAX)
-            continue;
-        put_printable(&text, migration);
-        hf_buf_printf(&text, ": ");
-        hf_lost_trigger_describe(&text, &lost);
-        clear_progress(run);
-        hf_tool_error("warning: %s: %.*s", j->database, (int)text.len, (const char *)text.data);
-        hf_buf_free(&text);
-    }
 }
 
 static void report_failure(struct run *run, const struct job *j)
@@ -380,7 +346,6 @@ static void report_pending(struct run *run, const struct job *j)
 
 static void report(struct run *run, const struct job *j)
 {
-    report_lost(run, j);
     if (j->result == STOPPED)
         return;
     if (j->result >= FAILED)
@@ -410,8 +375,6 @@ static void print_summary(struct run *run)
                o->is_dry ? "true" : "false");
         hf_buf_put_u8(&run->pending, 0);
         hf_buf_put_u8(&run->failures, 0);
-        hf_buf_put_u8(&run->lost, 0);
-        printf("\"lost_triggers\":[%s],", (char *)run->lost.data);
         printf("\"pending\":[%s],\"failures\":[%s]}\n", (char *)run->pending.data, (char *)run->failures.data);
         return;
     }
@@ -473,7 +436,6 @@ static void run_jobs(struct run *run, const struct hf_tool *tool)
         hf_tool_disconnect(&jobs[i].tool);
         hf_tool_request_free(&jobs[i].request);
         hf_buf_free(&jobs[i].error);
-        hf_buf_free(&jobs[i].lost);
         hf_buf_free(&jobs[i].triggers);
         hf_free(jobs[i].is_recorded);
     }
@@ -538,9 +500,6 @@ static int migrate_all(struct run *run, const struct hf_tool *tool)
     if (run->n_done < run->n_databases)
         hf_tool_error("%s; run the command again to continue",
                       hf_tool_is_stopped() ? "stopped" : "the cluster is unavailable");
-    if (run->n_lost != 0)
-        hf_tool_error("warning: %" PRIu64 " trigger%s lost; a further migration can create %s again", run->n_lost,
-                      run->n_lost == 1 ? "" : "s", run->n_lost == 1 ? "it" : "them");
     print_summary(run);
     if (run->counts[UNKNOWN] != 0)
         return HF_TOOL_NO_ANSWER;
@@ -552,13 +511,14 @@ int database_migrate(struct hf_tool *tool, const struct migrate_options *options
 {
     struct run run = {.options = options,
                       .migrations.only_records = options->only_records,
-                      .migrations.requires_triggers = options->requires_triggers,
                       .is_json = tool->style == HF_TOOL_JSON,
                       .lock = PTHREAD_MUTEX_INITIALIZER};
     int code = HF_TOOL_OK;
 
     for (; *paths && code == HF_TOOL_OK; paths++)
         code = migrations_add(&run.migrations, *paths) ? HF_TOOL_OK : HF_TOOL_FAILED;
+    if (code == HF_TOOL_OK && !migrations_check(&run.migrations))
+        code = HF_TOOL_FAILED;
     if (code == HF_TOOL_OK)
         code = find_databases(&run, tool, pattern);
     if (code == HF_TOOL_OK)
@@ -568,6 +528,5 @@ int database_migrate(struct hf_tool *tool, const struct migrate_options *options
     hf_buf_free(&run.names);
     hf_buf_free(&run.pending);
     hf_buf_free(&run.failures);
-    hf_buf_free(&run.lost);
     return code;
 }

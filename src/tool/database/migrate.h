@@ -10,7 +10,7 @@
 struct migrate_options {
     uint64_t jobs;        /* databases that are migrated concurrently */
     bool selects_tenants; /* the pattern matches their names */
-    bool is_dry, only_records, requires_triggers, is_quiet;
+    bool is_dry, only_records, is_quiet;
 };
 
 /* `paths` ends with NULL. Returns the exit code. */

@@ -12,11 +12,14 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define FILE_BYTES_MAX (128u << 20)
 #define STATEMENTS_MAX (HF_PIPELINE_STEPS_MAX - 16)
@@ -28,8 +31,11 @@
 struct script {
     struct hf_buf statements; /* each as its line in a u32 and a slice */
     uint32_t n, n_replayed;   /* their number; the most steps that their replay needs */
-    bool may_lose_triggers;
+    bool may_lose_triggers, allows_lost_triggers;
     bool disables_foreign_keys;
+    bool enables_foreign_keys; /* where that has an effect in SQLite, and before any statement that depends on them */
+    bool depends_on_foreign_keys, is_in_transaction;
+    bool is_forward; /* it has the comment that begins the forward part */
 };
 
 static bool is_word(struct hf_slice token, const char *word)
@@ -78,6 +84,15 @@ static enum effect effect_on_triggers(struct hf_slice sql, struct hf_ddl *ddl)
     return strcmp(ddl->verb, "drop") == 0 ? DROPS_TABLE : ddl->new_name.len != 0 ? RENAMES_TABLE : NO_EFFECT;
 }
 
+/* A statement that begins with WITH may do so. */
+static bool changes_rows(struct hf_slice sql)
+{
+    struct hf_slice first = hf_ddl_token(&sql);
+
+    return hf_slice_is(first, "insert") || hf_slice_is(first, "replace") || hf_slice_is(first, "update") ||
+           hf_slice_is(first, "delete") || hf_slice_is(first, "with");
+}
+
 /* The whole file becomes one transaction, in which BEGIN would fail and PRAGMA foreign_keys would have no effect.
  * Returns NULL or an error. */
 static const char *take_statement(struct script *s, const struct hf_split *split, uint32_t line)
@@ -89,52 +104,71 @@ static const char *take_statement(struct script *s, const struct hf_split *split
         sql.len--;
     if (split->kind == HF_STATEMENT_ROLLBACK)
         return "a migration cannot contain ROLLBACK";
-    if (split->kind == HF_STATEMENT_COMMIT || hf_slice_is(hf_ddl_token(&rest), "begin"))
+    if (split->kind == HF_STATEMENT_COMMIT || hf_slice_is(hf_ddl_token(&rest), "begin")) {
+        s->is_in_transaction = split->kind != HF_STATEMENT_COMMIT;
         return NULL;
+    }
     rest = sql;
     if (hf_slice_is(hf_ddl_token(&rest), "vacuum"))
         return "a migration is one transaction, so it cannot contain VACUUM; holdfast compact vacuums all databases";
     if (sets_foreign_keys(sql, &value)) {
         s->disables_foreign_keys |=
             !(is_word(value, "on") || is_word(value, "1") || is_word(value, "yes") || is_word(value, "true"));
+        s->enables_foreign_keys |= !s->is_in_transaction && !s->depends_on_foreign_keys;
         return NULL;
     }
     hf_buf_put_u32(&s->statements, line);
     hf_buf_put_slice(&s->statements, sql);
     effect = effect_on_triggers(sql, &(struct hf_ddl){0});
     s->may_lose_triggers |= effect == DROPS_TABLE || effect == RENAMES_TABLE;
+    s->depends_on_foreign_keys |= s->may_lose_triggers || changes_rows(sql);
     s->n_replayed += effect != NO_EFFECT ? 2 : 0;
     return ++s->n + (s->may_lose_triggers ? s->n_replayed : 0) > STATEMENTS_MAX
                ? "the migration has too many statements; split it"
                : NULL;
 }
 
-/* In the files of dbmate, goose and sql-migrate, the statements after this comment revert the migration. */
-static bool begins_reversal(const char *line)
+/* Whether the line is a comment that matches the glob, in any case. */
+static bool is_comment(const char *line, const char *pattern)
 {
-    static const char *const markers[] = {"migrate:down", "+goose down", "+migrate down"};
-
-    if (strncmp(line, "--", 2) != 0)
-        return false;
-    line += 2 + strspn(line + 2, " \t");
-    for (size_t i = 0; i < sizeof markers / sizeof markers[0]; i++)
-        if (strncasecmp(line, markers[i], strlen(markers[i])) == 0)
-            return true;
-    return false;
+    return strncmp(line, "--", 2) == 0 && fnmatch(pattern, line + 2 + strspn(line + 2, " \t"), FNM_CASEFOLD) == 0;
 }
 
-static bool parse(struct script *s, const char *path, const char *text)
+/* In the files of dbmate, goose and sql-migrate, the statements after this comment revert the migration. */
+static bool ends_file(const char *line)
 {
+    return is_comment(line, "migrate:down*") || is_comment(line, "+goose down*") || is_comment(line, "+migrate down*");
+}
+
+/* Returns true for the corresponding comments of MyBatis, Play and node-sqlite. Recorded checksums include the
+ * statements after them. */
+static bool take_comment(struct script *s, const char *line)
+{
+    s->is_forward |= is_comment(line, "up\n") || is_comment(line, "up migration\n") || is_comment(line, "migrate:up*");
+    s->allows_lost_triggers |= is_comment(line, "migrate:allow-lost-triggers*");
+    return is_comment(line, "//*@undo*") || is_comment(line, "*!downs*") ||
+           (s->is_forward && (is_comment(line, "down\n") || is_comment(line, "down migration\n")));
+}
+
+/* For the checksum, all line endings are LF, also in quotes. */
+static bool parse(struct script *s, const char *path, bool is_for_checksum)
+{
+    struct hf_text_stream in = {.fd = open(path, O_RDONLY | O_CLOEXEC)};
     struct hf_split split = {0};
+    struct hf_buf text = {0};
+    char why[256] = "the file cannot be opened";
     const char *error = NULL;
-    uint32_t number = 0, first = 0;
+    uint32_t number = 1, first = 0;
+    int taken = -1;
 
-    while (*text && !error && (split.closing || !begins_reversal(text))) {
-        size_t n = strcspn(text, "\n");
-        struct hf_slice line = hf_slice(text, n + (text[n] == '\n'));
+    while (in.fd >= 0 && !error && (taken = hf_text_stream_next(&in, &text, why, sizeof why)) > 0) {
+        struct hf_slice line;
 
-        text += line.len;
-        number++;
+        hf_buf_put(&text, "\n", 2);
+        line = hf_slice(text.data, text.len - 1);
+        if (!split.closing && (ends_file((const char *)line.ptr) ||
+                               (!is_for_checksum && split.sql.len == 0 && take_comment(s, (const char *)line.ptr))))
+            break;
         while (line.len > 0 && !error) {
             if (split.sql.len == 0)
                 first = number;
@@ -143,12 +177,18 @@ static bool parse(struct script *s, const char *path, const char *text)
                 hf_split_reset(&split);
             }
         }
+        number += is_for_checksum || hf_split_end_line(&split, &in);
     }
-    if (!error && split.closing)
+    if (taken < 0)
+        error = why;
+    else if (!error && split.closing)
         error = split.closing == '/' ? "a comment is not closed" : "a quote is not closed";
     else if (!error && split.sql.len > 0)
         error = take_statement(s, &split, first);
+    if (in.fd >= 0)
+        close(in.fd);
     hf_buf_free(&split.sql);
+    hf_buf_free(&text);
     return !error || hf_tool_fail(false, "%s, line %" PRIu32 ": %s", path, first, error);
 }
 
@@ -262,7 +302,7 @@ static void replay(struct migration *m, uint32_t line, struct hf_slice sql)
     }
 }
 
-static void put_lost_steps(struct migration *m, const struct script *s, bool requires_triggers)
+static void put_lost_steps(struct migration *m, const struct script *s)
 {
     m->replay_step = put_own_step(m,
                                   "INSERT OR IGNORE INTO " MIGRATIONS_TABLE " SELECT " EXISTING
@@ -274,23 +314,27 @@ static void put_lost_steps(struct migration *m, const struct script *s, bool req
         replay(m, line, hf_read_slice(&in));
     }
     m->lost_step = put_own_step(m, "SELECT checksum, applied_at FROM " MIGRATIONS_TABLE " WHERE " IS_LOST, 0);
-    if (requires_triggers)
-        put_own_step(m, "UPDATE " MIGRATIONS_TABLE " SET applied_at = NULL WHERE " IS_LOST, 0);
+    put_own_step(m, "UPDATE " MIGRATIONS_TABLE " SET applied_at = NULL WHERE " IS_LOST, 0);
     put_own_step(m, "DELETE FROM " MIGRATIONS_TABLE " WHERE " IS_TEMPORARY, 0);
 }
 
-/* The record is inserted first, so that its primary key stops a second run. Without the enforcement of foreign keys,
- * the migration must not add violations. Until it ends, applied_at holds their earlier number.
+/* The record is inserted first, so that its primary key stops a second run. As in SQLite, foreign keys are enforced
+ * only if the file asks for that. Otherwise it must not add violations. Until it ends, applied_at holds their earlier
+ * number.
  *
  * The file begins with changes() and total_changes() at 0, as on a new connection: the preceding write changes no row,
  * and the stream's total begins below 0. */
 static void build_pipeline(struct migration *m, const struct script *s, const struct migrations *all)
 {
     bool only_records = all->only_records;
-    bool checks = s->disables_foreign_keys && !only_records, replays = s->may_lose_triggers && !only_records;
+    bool checks =
+        (s->disables_foreign_keys || (s->depends_on_foreign_keys && !s->enables_foreign_keys)) && !only_records;
+    bool replays = s->may_lose_triggers && !s->allows_lost_triggers && !only_records;
 
     hf_pipeline_begin(&m->pipeline, HF_PIPELINE_CLOSE,
                       &(struct hf_sql_stream){.foreign_keys_off = checks, .total_changes = checks ? -2 : -1});
+    if (s->may_lose_triggers && !checks && !only_records) /* or DROP TABLE would not run their actions */
+        put_own_step(m, "PRAGMA foreign_keys = ON", 0);
     put_own_step(m, "BEGIN IMMEDIATE", 0);
     put_own_step(m,
                  "CREATE TABLE IF NOT EXISTS " MIGRATIONS_TABLE
@@ -310,7 +354,7 @@ static void build_pipeline(struct migration *m, const struct script *s, const st
         put_step(m, line, hf_read_slice(&in), hf_slice(NULL, 0));
     }
     if (replays)
-        put_lost_steps(m, s, all->requires_triggers);
+        put_lost_steps(m, s);
     if (checks)
         m->check_step = put_own_step(
             m, "UPDATE " MIGRATIONS_TABLE " SET applied_at = NULL WHERE name = ?1 AND " VIOLATIONS " > applied_at + 0",
@@ -385,18 +429,72 @@ static bool check_name(const struct migrations *all, const char *path, const cha
     return true;
 }
 
+/* Whether a part of the name between these separators is a word that tools use for the reversal of a migration. */
+static bool has_reversal_word(const char *name, const char *separators)
+{
+    static const char *const words[] = {"down", "downgrade", "rollback", "undo", "revert"};
+
+    for (size_t n; *name; name += n + (name[n] != 0)) {
+        n = strcspn(name, separators);
+        for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
+            if (hf_slice_is(hf_slice(name, n), words[i]))
+                return true;
+    }
+    return false;
+}
+
+/* As 1_a.down, 1.undo.a, or Flyway's U1__a. */
+static bool is_reversal(const char *name)
+{
+    return has_reversal_word(name, ".") || fnmatch("U[0-9]*__*", name, 0) == 0;
+}
+
+/* The first number in the name, such as 7 or 2026-01-31_2. */
+static struct hf_slice version_of(const char *name)
+{
+    const char *start = name + strcspn(name, DIGITS);
+    size_t n = strspn(start, DIGITS "._-");
+
+    while (n > 0 && !strchr(DIGITS, start[n - 1]))
+        n--;
+    return hf_slice(start, n);
+}
+
+/* 7_scale_down may be either, but a reversal has the number of its migration. */
+bool migrations_check(const struct migrations *all)
+{
+    for (const struct migration *m = all->at; all->n != 0 && m < all->at + all->n; m++) {
+        if (m->is_forward || !has_reversal_word(m->name, "._- " DIGITS))
+            continue;
+        for (const struct migration *other = all->at; other < all->at + all->n; other++)
+            if (other != m && hf_slice_eq(version_of(m->name), version_of(other->name)))
+                return hf_tool_fail(false,
+                                    "%s may revert %s. If so, leave it out, or end its name with .down.sql; otherwise "
+                                    "add the line -- migrate:up to it",
+                                    m->name, other->name);
+    }
+    return all->n != 0 || hf_tool_fail(false, "these files revert migrations; holdfast sql can run them");
+}
+
 static bool add_file(struct migrations *all, const char *path)
 {
     struct migration m = {.name = name_of(path)};
-    struct script script = {0};
+    struct script script = {0}, summed = {0};
     struct hf_buf text = {0};
     char why[256];
-    bool is_ok = (hf_text_read(path, FILE_BYTES_MAX, &text, why, sizeof why) == 0 ||
-                  hf_tool_fail(false, "cannot read %s: %s", path, why)) &&
-                 check_name(all, path, m.name) && parse(&script, path, (const char *)text.data);
+    bool is_ok;
 
+    if (is_reversal(m.name)) {
+        hf_free(m.name);
+        return true;
+    }
+    /* This checks the whole text, but changes the line endings in quotes. */
+    is_ok = (hf_text_read(path, FILE_BYTES_MAX, &text, why, sizeof why) == 0 ||
+             hf_tool_fail(false, "cannot read %s: %s", path, why)) &&
+            check_name(all, path, m.name) && parse(&summed, path, true) && parse(&script, path, false);
     if (is_ok) {
-        compute_checksum(&m, &script);
+        m.is_forward = script.is_forward;
+        compute_checksum(&m, &summed);
         build_pipeline(&m, &script, all);
         all->at = hf_realloc(all->at, (all->n + 1) * sizeof *all->at);
         all->at[all->n++] = m;
@@ -404,6 +502,7 @@ static bool add_file(struct migrations *all, const char *path)
         hf_free(m.name);
     }
     hf_buf_free(&script.statements);
+    hf_buf_free(&summed.statements);
     hf_buf_free(&text);
     return is_ok;
 }
@@ -429,7 +528,7 @@ static bool add_entry(struct migrations *all, const char *directory, const char 
 
     if (inner)
         is_ok = add_file(all, inner);
-    else if (has_suffix(name, ".sql") && !has_suffix(name, ".down.sql") && strcmp(name, "down.sql") != 0)
+    else if (has_suffix(name, ".sql"))
         is_ok = add_file(all, path);
     hf_free(inner);
     hf_free(path);

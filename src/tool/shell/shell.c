@@ -85,11 +85,7 @@ static void read_stream(struct shell *sh, int fd, const char *name)
         in.line++;
         hf_buf_put_u8(&line, '\n');
         take_line(sh, hf_buf_slice(&line));
-        /* A lone CR in a quoted text is data, as Python's iterdump writes it. */
-        if (in.split.closing == '\'' && hf_text_stream_had_lone_cr(stream)) {
-            in.split.sql.data[in.split.sql.len - 1] = '\r';
-            in.line--;
-        }
+        in.line -= !sh->is_stopping && !hf_split_end_line(&in.split, stream);
         if (hf_text_stream_is_idle(stream))
             shell_flush(sh);
     }

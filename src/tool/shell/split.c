@@ -113,8 +113,23 @@ bool hf_split_next(struct hf_split *s, struct hf_slice *line)
     return is_complete;
 }
 
+bool hf_split_end_line(struct hf_split *s, struct hf_text_stream *in)
+{
+    in->is_in_literal = s->closing != 0 && s->closing != '/';
+    if (!in->is_in_literal) {
+        s->has_cr = in->is_after_cr;
+    } else if (hf_text_stream_had_lone_cr(in)) {
+        s->sql.data[s->sql.len - 1] = '\r';
+        return false;
+    } else if (in->is_after_cr && !s->has_cr) {
+        s->sql.data[s->sql.len - 1] = '\r';
+        hf_buf_put_u8(&s->sql, '\n');
+    }
+    return true;
+}
+
 void hf_split_reset(struct hf_split *s)
 {
     s->sql.len = 0;
-    *s = (struct hf_split){.sql = s->sql};
+    *s = (struct hf_split){.sql = s->sql, .has_cr = s->has_cr};
 }

@@ -3,7 +3,7 @@
 #ifndef HF_SHELL_SPLIT_H
 #define HF_SHELL_SPLIT_H
 
-#include "base/buf.h"
+#include "base/text.h"
 
 /* What the first words of a statement show about its effect. */
 enum hf_statement_kind {
@@ -22,12 +22,16 @@ struct hf_split {
     enum hf_statement_kind kind;
     uint8_t closing; /* what ends the open quote, '/' in a block comment, or 0 */
     /* private */
+    bool has_cr; /* the last line that ended outside quotes ended with CR or CRLF */
     enum { SPLIT_START, SPLIT_PLAIN, SPLIT_EXPLAIN, SPLIT_CREATE, SPLIT_BODY, SPLIT_SEMICOLON, SPLIT_END } state;
 };
 
 /* Consumes `line` up to the end of the next statement and returns true, or all of it and returns false. A line includes
  * its terminator. After true, call hf_split_reset. */
 bool hf_split_next(struct hf_split *s, struct hf_slice *line);
+/* Call it after each line of a stream, which was passed with LF. Within quotes, it restores the bytes of the input, but
+ * CRLF stays LF in a file with such line endings, as in sqlite3. Returns false if the terminator was a quoted CR. */
+bool hf_split_end_line(struct hf_split *s, struct hf_text_stream *in);
 /* Discards the current statement. */
 void hf_split_reset(struct hf_split *s);
 
