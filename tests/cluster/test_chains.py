@@ -127,7 +127,7 @@ def test_irregular_chains_are_served_in_order():
 def test_files_from_other_systems():
     with files() as f, serving(f, f.text("node middle")) as node:
         f.openssl("x509", "-in", "root.crt", "-addtrust", "clientAuth", "-out", "trusted.crt")
-        for line_end, encoding in (("\r", "ascii"), ("\r\n", "utf-8-sig"), ("\r\n", "utf-16")):
+        for line_end, encoding in (("\r", "ascii"), ("\r\n", "utf-8-sig")):
             def saved(name, text):
                 return f.write(f"saved-{name}", text.replace("\n", line_end), encoding)
 

@@ -26,7 +26,7 @@ def test_a_wrong_key_and_damage_are_named():
         content = file.read_bytes()
         assert made["file_bytes"] == len(content) and b"holdfast_backup" not in content
         rotated = top / "rotated"
-        rotated.write_text(f"# new\r\n{other.read_text()}{key.read_text().upper()}", encoding="utf-16")
+        rotated.write_text(f"# new\r\n{other.read_text()}{key.read_text().upper()}", encoding="utf-8-sig")
         assert made["key_id"] in succeed("backup", "verify", file, "--key-file", rotated)
         refuse("use --key-file", "backup", "verify", file)
         refuse("wrong key", "backup", "verify", file, "--key-file", other)

@@ -330,7 +330,7 @@ def test_the_directory_follows_the_machines():
     """Its files may have passed through an editor on another system."""
     with folder() as f:
         assert f.setup(*NOBODY[1:6], "--password", " a b ")[0] == 0
-        for name, encoding, end in ("setup.conf", "utf-8-sig", "\r"), ("password", "utf-16", "\r\n"):
+        for name, encoding, end in ("setup.conf", "utf-8-sig", "\r"), ("password", "utf-8-sig", "\r\n"):
             text = f.text("s", name)
             with open(f.at("s", name), "w", encoding=encoding, newline=end) as edited:
                 edited.write(text)
@@ -413,7 +413,7 @@ def test_settings_added_by_hand_are_kept():
     with folder() as f:
         subprocess.run([old_tool(5), "setup", "--out", f.at("s"), "--tls", *THREE], check=True, env=CLEAN,
                        stdout=subprocess.DEVNULL)
-        for i, (encoding, end) in enumerate([("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-8", "\n")], 1):
+        for i, (encoding, end) in enumerate([("utf-8-sig", "\r\n"), ("utf-8", "\r\n"), ("utf-8", "\n")], 1):
             f.append(f"node{i}", f"\n# Reports\n  SQL-Listen\t{NOBODY[i]}:8080\nzone z{i}\nloglevel warn\n"
                      "user a on nopass\nuser b on nopass\ntls-auth-clients optional\ntier-url '/srv/the tier'\n"
                      "archive-key-file /etc/holdfast/own.key", encoding, end)

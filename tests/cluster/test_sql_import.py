@@ -116,8 +116,8 @@ def check_spreadsheets(u):
     text = 'id,name,price\n1,"Zoë, ""Z""",1234.5\n2,€ 5\' 3",\n'
     german = 'id;name;price\n1;"Zoë, ""Z""";1.234,5\n2;€ 5\' 3";\n'
     expected = ["id INTEGER,name TEXT,price REAL", "1,'Zoë, \"Z\"',1234.5", "2,'€ 5'' 3\"',NULL"]
-    for data in (text, "\ufeff" + text.replace("\n", "\r\n"), text.replace("\n", "\r")[:-1], text.encode("utf-16"),
-                 ("\ufeff" + german.replace(";", "\t")).encode("utf-16-be"), german.encode("cp1252"),
+    for data in (text, "\ufeff" + text.replace("\n", "\r\n"), text.replace("\n", "\r")[:-1],
+                 "\ufeff" + german.replace(";", "\t"), german,
                  "sep=;\r\n" + german, text.replace("\n", ",,\n\n , ,\n") + "\x1a", "Report,,\n,,\n" + text,
                  "Sales, 2024\n" + german, "From,Ada\nTo,Bob\n\n" + text, gzip.compress(text.encode())):
         assert u.load(data) == expected, data
@@ -143,6 +143,9 @@ def check_ambiguous_files(u):
             ("a,b,\nx,y,\n,,\nv,w,note\nz,z,\n", "or on line 4", ["--skip", "0"], "'z','z',NULL"),
             ("a,b,\n1,y,\n,,\n2,w,note\n3,z,more\n", "or on line 4", ["--skip", "0"], "3,'z','more'"),
             ("a,,\nx,,\nu,v,w\n", "or on line 3", ["--skip", "0"], "'u','v','w'"),
+            ("a\nDvořák\n".encode("cp1250"), "line 2: the text is not UTF-8", ["--encoding", "cp1250"], "'Dvořák'"),
+            ("a\nZoë\n".encode("utf-16"), "line 1: the text is not UTF-8", ["--encoding", "utf-16"], "'Zoë'"),
+            ("a\nx\n".encode("utf-16-be"), "line 1: the text is not UTF-8", ["--encoding", "utf-16be"], "'x'"),
             ("a\ncafé\n".encode("mac_roman"), "line 2: the text is not", ["--encoding", "macintosh"], "'café'"),
             ('a,b\n"x\ny",1\nz\n', "line 4: the row has only 1 of the 2", ["--fill"], "'z',NULL"),
             ('a\tb\nx\t1\n"y\t2\n', "line 3: a quote is not closed", ["--no-quotes"], "'\"y',2"),
@@ -153,7 +156,8 @@ def check_ambiguous_files(u):
         assert u.query("SELECT name FROM sqlite_schema") == []
         assert u.load(data, *options)[-1] == last_row, data
     assert "line 3: the row has 3 fields" in u.refused("a\tb\n1\t2\n3\t4\t5\n", "--table", "other")
-    assert "line 2: the text is not valid UTF-16LE" in u.refused("a\n".encode("utf-16") + b"\x00\xd8")
+    assert "line 2: the text is not valid utf-16" in u.refused("a\n".encode("utf-16") + b"\x00\xd8",
+                                                               "--encoding", "utf-16")
 
 
 def check_existing_tables(u):
@@ -235,13 +239,14 @@ def check_dumps(u, expected):
         INSERT INTO sqlite_stat4 VALUES('t','i','1','0','0',x'00');
         CREATE TABLE IF NOT EXISTS sqlite_sequence(name,seq); DELETE FROM sqlite_sequence;""")
     for args, stdin in (([u.save("app.sql", dump)], b""), (["-"], zstd(newer)),
-                        ([u.save("saved", dump.decode().replace("\n", "\r\n").encode("utf-16"))], b"")):
+                        ([u.save("saved", dump.decode().replace("\n", "\r\n").encode("utf-16")), "--encoding=utf-16"],
+                         b"")):
         u.run("import", *args, "--existing", "replace", stdin=stdin)
         assert [u.query(query) for query in QUERIES] == expected
     assert "--add" in u.run("import", "app.sql", code=1)
     assert "holdfast import" in u.run("sql", stdin="PRAGMA writable_schema=ON;", code=1)
     assert "holdfast import" in u.run("sql", f".read {u.save('d1.sql', D1)}", code=1)
-    assert "line 6: the text is not UTF-8" in u.run("import", "-", "--dry-run", stdin=(D1 + "-- é").encode("cp1252"))
+    assert "line 6: the text is not UTF-8" in u.run("import", "-", code=1, stdin=(D1 + "-- é").encode("cp1252"))
     u.run("import", "d1.sql", "--existing", "replace")
     files = sorted(os.listdir(u.dir))
     for data, message in [(D1 + "\nINSERT INTO user\nVALUES(1);", "bad.sql, line 7: UNIQUE"),

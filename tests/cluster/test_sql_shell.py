@@ -48,7 +48,7 @@ def check_dump(node):
         {"hex": v.hex()} if isinstance(v, bytes) else v for v in values]
     assert run_sql(node, ".tables") == "a;b\nfew\nlog\n" and run_sql(node, ".indexes A%") == "by_v\n"
     assert run_sql(node, ".schema a;b").endswith("BEGIN\n\tINSERT INTO log VALUES(';'); END;\n")
-    assert run_sql(node, stdin="SELECT count(*)\r\nFROM log".encode("utf-16")) == f"{len(values)}\n"
+    assert run_sql(node, stdin="SELECT count(*)\r\nFROM log".encode("utf-8-sig")) == f"{len(values)}\n"
 
 
 def check_saved_files(node, folder):
@@ -67,7 +67,7 @@ DROP TABLE saved"""
     parts = ["\ufeff" + part for part in re.split(r"(?=CREATE TRIGGER)", script)]  # cat, without final newlines
     files = [script.encode(), (script + "; -- end").replace("\n", "\r").encode(),
              (script + ";\n.quit").replace("\n", "\r\n").encode("utf-8-sig"),
-             (script + ";\n\x1a").replace("\n", "\r\n").encode("utf-16"),
+             (script + ";\n\x1a").replace("\n", "\r\n").encode(),
              (parts[0].rstrip() + parts[1]).encode()]
     for content in files:
         assert run_sql(node, stdin=content) == rows, content
@@ -104,7 +104,9 @@ def check_errors(node, folder):
     assert fails(".bail off\n" + twice, "line 4: UNIQUE") == "1,2"
     assert fails("BEGIN;\n" + twice + "COMMIT;", "line 4: UNIQUE") == ""
     assert fails("BEGIN; INSERT INTO u VALUES(1);", "not committed") == ""
-    assert fails("INSERT INTO u VALUES(1);\n\0\nINSERT INTO u VALUES(2);", "line 2: the input contains a zero") == "1"
+    assert fails("INSERT INTO u VALUES(1);\n\0\nINSERT INTO u VALUES(2);", "line 2 has a zero byte") == "1"
+    code, _, err = tool("sql", *at(node), stdin=b"INSERT INTO u VALUES(1);\nDELETE FROM u\nWHERE n = 'caf\xe9';")
+    assert code == 1 and "line 3 is not UTF-8" in err and run_sql(node, "DELETE FROM u RETURNING n") == "1\n", err
     assert fails('SELECT * FROM "\x1b[2J";', "no such table") == fails(".mode fancy", "usage: .mode") == ""
     path = os.path.join(folder, "itself.sql")
     with open(path, "w", encoding="ascii") as f:

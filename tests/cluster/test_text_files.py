@@ -5,19 +5,19 @@ import csv
 import io
 import json
 import os
+import re
 import subprocess
 import tempfile
 
 from harness import HOLDFAST, HOLDFASTD, PATIENCE, Cluster, at, run_tests, tool, wait_for
-from releases import old_server
 from replies import outcome
+from tool_runs import succeed
 
 SECRET = "of-all-nodes-and-nobody-else"
 
 
 def forms(text):
     return {"CR": text.replace("\n", "\r").encode(), "CRLF": text.replace("\n", "\r\n").encode("utf-8-sig"),
-            "UTF-16": text.replace("\n", "\r\n").encode("utf-16"), "UTF-16, no mark": text.encode("utf-16-be"),
             "blank lines": ("\n" + text.replace("\n", " \n\n")).encode()}
 
 
@@ -39,20 +39,44 @@ def test_an_acl_file_in_each_form():
 
 
 def test_a_secret_file_in_each_form():
-    c = Cluster(5)
-    for node, data in zip(c.nodes, forms(SECRET + "\n").values()):
+    c = Cluster(4)
+    for node, data in zip(c.nodes[1:], forms(SECRET + "\n").values()):
         node.extra = ["--peer-secret-file", write(c.dir, f"secret{node.number}", data)]
     c.nodes[0].extra = ["--peer-secret", SECRET]
     with c:
         assert c.leader().call("SET", "a", 1) == "OK"  # a cluster forms only with all of its members
 
 
-def test_a_secret_with_a_byte_order_mark_survives_an_upgrade():
-    c = Cluster(2)
-    c.extra = ["--peer-secret-file", write(c.dir, "secret", f"{SECRET} \r\n".encode("utf-8-sig"))]
-    c.nodes[0].binary = old_server(4)
-    with c:
-        assert c.leader().call("SET", "a", 1) == "OK"
+def test_acl_load_reads_the_binary_names_that_acl_save_writes():
+    with tempfile.TemporaryDirectory() as folder, Cluster(1, extra=["--aclfile", write(folder, "users", b"")]) as c:
+        assert c.leader().call("ACL", "SETUSER", b"ann\xe9", b"~\xff*") == "OK"
+        assert [c.leader().call("ACL", word) for word in ("SAVE", "LOAD")] == ["OK", "OK"]
+        assert b"ann\xe9" in c.leader().call("ACL", "USERS")
+
+
+def test_check_advises_a_conversion_that_keeps_the_meaning():
+    def check(option, path):
+        return subprocess.run([HOLDFASTD, "--check", "--dir", c.dir, option, path], capture_output=True, text=True,
+                              timeout=PATIENCE)
+
+    key = "# klíč\r\n" + "5a" * 32 + "\r\n"
+    with Cluster(1) as c:
+        backup = os.path.join(c.dir, "backup")
+        succeed("backup", *at(c.leader()), "--out", backup, "--key-file", write(c.dir, "key", key.encode()))
+        for option, text, encodings in (("--archive-key-file", key, ("utf-16", "utf-16-le", "utf-16-be")),
+                                        ("--config", "maxclients 9\n", ["utf-16"]),
+                                        ("--peer-secret-file", SECRET, ["utf-16"]),
+                                        ("--aclfile", "user ann on\n", ["utf-16"]),
+                                        ("--archive-credentials", "[default]\n", ["utf-16"])):
+            for encoding in encodings:
+                old = write(c.dir, "old", text.encode(encoding))
+                p = check(option, old)
+                advice = re.search(r"/old: line 1 .*`(iconv .*) FILE >NEW`", p.stderr)
+                assert p.returncode == 78 and advice, p
+                new = write(c.dir, "new", subprocess.check_output([*advice[1].split(), old]))
+                assert check(option, new).returncode == 0, option
+                if text == key:
+                    succeed("backup", "verify", backup, "--key-file", new)
 
 
 def test_check_reports_all_wrong_lines():
@@ -83,7 +107,7 @@ def test_sql_guards_formulas_in_csv():
         def names(*options):
             statement = '-- a comment\rSELECT value AS "=name", -1 AS n FROM lists ORDER BY position\r'
             out = subprocess.run([HOLDFAST, "sql", path, "--csv", "--header", "--quiet", *options], check=True,
-                                 input=statement.encode("utf-16"), capture_output=True, timeout=PATIENCE).stdout
+                                 input=statement.encode("utf-8-sig"), capture_output=True, timeout=PATIENCE).stdout
             found = list(csv.reader(io.StringIO(out.decode(errors="replace"), newline="")))
             assert {row[1] for row in found[1:]} == {"-1"}
             return [row[0] for row in found]

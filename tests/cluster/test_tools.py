@@ -226,8 +226,6 @@ def test_cli_reads_lines_however_they_were_saved():
                 "plain": text.encode(), "without a last line end": text.rstrip().encode(),
                 "CRLF": text.replace("\n", "\r\n").encode(), "CR": text.replace("\n", "\r").encode(),
                 "a mark": (mark + text).encode(), "two files": text.replace("GET", mark + "GET").encode(),
-                "UTF-16": (mark + text.replace("\n", "\r\n")).encode("utf-16-le"),
-                "UTF-16, big": (mark + text).encode("utf-16-be"), "UTF-16, no mark": text.encode("utf-16-le"),
                 "DOS": text.replace("\n", "\r\n").encode() + b"\x1a"}.items():
             assert tool("cli", *at(c.node(1)), stdin=data) == want, name
         # A CR between quotes is text, but not where lines end with one.
@@ -235,7 +233,7 @@ def test_cli_reads_lines_however_they_were_saved():
         code, out, err = tool("cli", *at(c.node(1)), stdin=b"PING\rSET a 'x\rSET b 'x\rPING\r")
         assert (code, out) == (2, "PONG\nPONG\n") and "line 2: a quote" in err and "line 3: a quote" in err
         # What cannot be read is refused, with the cause.
-        for data, cause in ((text.encode("utf-32"), "UTF-32"), (b"P\0I\0\0\xd8\n\0", "line 1 is not valid UTF-16")):
+        for data, cause in ((text.encode("utf-16"), "iconv -f UTF-16 "), (b"\nSET a caf\xe9\n", "line 2 is not UTF-8")):
             code, out, err = tool("cli", *at(c.node(1)), stdin=data)
             assert (code, out) == (2, "") and cause in err, err
 

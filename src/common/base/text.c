@@ -2,6 +2,7 @@
 #include "base/text.h"
 
 #include "base/open.h"
+#include "base/utf8.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -74,77 +75,21 @@ struct hf_slice hf_text_stream_take(struct hf_text_stream *in)
     return hf_slice(in->bytes + in->at - n, n);
 }
 
-/* UTF-16 is recognized by its byte order mark, or by a zero in one of the first two bytes. Waits for no more than the
- * two bytes that every command has. */
-static bool find_encoding(struct hf_text_stream *in, char *why, size_t why_size)
+/* The advice names UTF-16 where the first bytes show it, because a wrong conversion would make a key file useless. */
+static bool check_line(const struct hf_text_stream *in, struct hf_slice line, char *why, size_t why_size)
 {
-    const uint8_t *b;
+    bool has_zero = line.len != 0 && memchr(line.ptr, 0, line.len);
+    const char *encoding = "ENCODING";
 
-    if (starts_with(in, "\0\0\xfe\xff", 4) || starts_with(in, "\xff\xfe\0\0", 4)) {
-        snprintf(why, why_size, "the text is UTF-32: save it as UTF-8");
-        return false;
-    }
-    in->encoding = HF_TEXT_BYTES;
-    if (fill(in, 2) < 2)
+    if (!has_zero && (in->is_binary || hf_utf8_valid_len(line) == line.len))
         return true;
-    b = in->bytes + in->at;
-    if ((b[0] == 0xff && b[1] == 0xfe) || (b[0] != 0 && b[1] == 0))
-        in->encoding = HF_TEXT_UTF16_LITTLE;
-    else if ((b[0] == 0xfe && b[1] == 0xff) || (b[0] == 0 && b[1] != 0))
-        in->encoding = HF_TEXT_UTF16_BIG;
-    return true;
-}
-
-/* Code unit i of the UTF-16 that follows, or -1 if the input ends before it. */
-static int32_t peek_unit(struct hf_text_stream *in, size_t i)
-{
-    const uint8_t *b;
-
-    if (fill(in, 2 * i + 2) < 2 * i + 2)
-        return -1;
-    b = in->bytes + in->at + 2 * i;
-    return in->encoding == HF_TEXT_UTF16_BIG ? b[0] << 8 | b[1] : b[1] << 8 | b[0];
-}
-
-/* The next byte or character, -1 at the end, -2 if it is invalid. *size: how many bytes it takes in the input. */
-static int32_t peek_char(struct hf_text_stream *in, size_t *size)
-{
-    int32_t first, second;
-
-    *size = 1;
-    if (in->encoding == HF_TEXT_BYTES)
-        return hf_text_stream_peek(in);
-    *size = 2;
-    first = peek_unit(in, 0);
-    if (first < 0)
-        return fill(in, 1) ? -2 : -1;
-    if (first < 0xd800 || first > 0xdfff)
-        return first;
-    second = first <= 0xdbff ? peek_unit(in, 1) : -1;
-    if (second < 0xdc00 || second > 0xdfff)
-        return -2;
-    *size = 4;
-    return 0x10000 + ((first - 0xd800) << 10) + (second - 0xdc00);
-}
-
-static void put_utf8(struct hf_buf *out, int32_t c)
-{
-    if (c < 0x80) {
-        hf_buf_put_u8(out, (uint8_t)c);
-        return;
-    }
-    if (c < 0x800) {
-        hf_buf_put_u8(out, (uint8_t)(0xc0 | c >> 6));
-    } else {
-        if (c < 0x10000) {
-            hf_buf_put_u8(out, (uint8_t)(0xe0 | c >> 12));
-        } else {
-            hf_buf_put_u8(out, (uint8_t)(0xf0 | c >> 18));
-            hf_buf_put_u8(out, (uint8_t)(0x80 | (c >> 12 & 0x3f)));
-        }
-        hf_buf_put_u8(out, (uint8_t)(0x80 | (c >> 6 & 0x3f)));
-    }
-    hf_buf_put_u8(out, (uint8_t)(0x80 | (c & 0x3f)));
+    if (hf_has_prefix_str(line, "\xff\xfe") || hf_has_prefix_str(line, "\xfe\xff"))
+        encoding = line.len >= 4 && line.ptr[2] == 0 && line.ptr[3] == 0 ? "UTF-32" : "UTF-16";
+    else if (in->number == 1 && line.len >= 2 && (line.ptr[0] == 0) != (line.ptr[1] == 0))
+        encoding = line.ptr[0] == 0 ? "UTF-16BE" : "UTF-16LE";
+    snprintf(why, why_size, "line %" PRIu64 " %s: convert the text with `iconv -f %s -t UTF-8 FILE >NEW`", in->number,
+             has_zero ? "has a zero byte" : "is not UTF-8", encoding);
+    return false;
 }
 
 /* The quote that is open after a character, or 0. The rules are those of redis-cli. */
@@ -172,40 +117,30 @@ int hf_text_stream_next(struct hf_text_stream *in, struct hf_buf *line, char *wh
 
     line->len = 0;
     in->number++;
-    if (in->encoding == HF_TEXT_UNKNOWN && !find_encoding(in, why, why_size))
-        return -1;
     for (;;) {
-        size_t size;
-        int32_t c = peek_char(in, &size);
+        int c = hf_text_stream_peek(in);
 
         if (in->is_after_cr && c >= 0) {
             in->is_after_cr = false;
             if (c == '\n') {
-                in->at += size;
+                in->at++;
                 continue;
             }
             in->is_cr_alone = in->is_cr_alone || in->number == 2;
         }
-        if (c == -2) {
-            snprintf(why, why_size, "line %" PRIu64 " is not valid UTF-16", in->number);
-            return -1;
-        }
         if (c < 0)
             break;
-        in->at += size;
+        in->at++;
         has_any = true;
         if (c == '\n')
             break;
-        if (c == '\r' && (!quotes.open || in->is_cr_alone || peek_char(in, &size) == '\n')) {
+        if (c == '\r' && (!quotes.open || in->is_cr_alone || hf_text_stream_peek(in) == '\n')) {
             in->is_after_cr = true;
             break;
         }
         if (in->has_quotes)
             follow_quotes(&quotes, c);
-        if (in->encoding == HF_TEXT_BYTES)
-            hf_buf_put_u8(line, (uint8_t)c);
-        else
-            put_utf8(line, c);
+        hf_buf_put_u8(line, (uint8_t)c);
         /* Concatenated files have a mark each. */
         if (line->len == 3 && memcmp(line->data, MARK, 3) == 0 && !in->is_in_literal)
             line->len = 0;
@@ -217,39 +152,31 @@ int hf_text_stream_next(struct hf_text_stream *in, struct hf_buf *line, char *wh
     /* DOS ends a text with Ctrl-Z. */
     if (line->len == 1 && line->data[0] == 0x1a && hf_text_stream_peek(in) < 0)
         return 0;
-    return has_any ? 1 : 0;
+    return check_line(in, hf_buf_slice(line), why, why_size) ? has_any : -1;
 }
 
 bool hf_text_stream_had_lone_cr(struct hf_text_stream *in)
 {
-    size_t size;
-
-    return in->is_after_cr && peek_char(in, &size) != '\n';
+    return in->is_after_cr && hf_text_stream_peek(in) != '\n';
 }
 
 bool hf_text_stream_is_idle(const struct hf_text_stream *in)
 {
     struct pollfd input = {.fd = in->fd, .events = POLLIN};
-    size_t lf_bytes = !in->is_after_cr ? 0 : in->encoding == HF_TEXT_BYTES ? 1 : 2;
 
-    return in->end - in->at <= lf_bytes && poll(&input, 1, 0) == 0;
+    return in->end - in->at <= (in->is_after_cr ? 1u : 0u) && poll(&input, 1, 0) == 0;
 }
 
 /* ---- a whole text ------------------------------------------------------------------------------------ */
 
-int hf_text_decode(struct hf_slice bytes, struct hf_buf *out, char *why, size_t why_size)
+static int decode(struct hf_slice bytes, bool is_binary, struct hf_buf *out, char *why, size_t why_size)
 {
-    struct hf_text_stream in = {.fd = -1, .source = bytes};
+    struct hf_text_stream in = {.fd = -1, .source = bytes, .is_binary = is_binary};
     struct hf_buf line = {0};
     size_t before = out->len;
     int taken;
 
     while ((taken = hf_text_stream_next(&in, &line, why, why_size)) > 0) {
-        if (line.len > 0 && memchr(line.data, 0, line.len)) {
-            snprintf(why, why_size, "line %" PRIu64 " has a zero byte: save the text as UTF-8", in.number);
-            taken = -1;
-            break;
-        }
         hf_buf_put(out, line.data, line.len);
         hf_buf_put_u8(out, '\n');
     }
@@ -258,6 +185,16 @@ int hf_text_decode(struct hf_slice bytes, struct hf_buf *out, char *why, size_t 
         out->len = before;
     *hf_buf_reserve(out, 1) = 0;
     return taken < 0 ? HF_E_INVALID : 0;
+}
+
+int hf_text_decode(struct hf_slice bytes, struct hf_buf *out, char *why, size_t why_size)
+{
+    return decode(bytes, false, out, why, why_size);
+}
+
+int hf_text_decode_binary(struct hf_slice bytes, struct hf_buf *out, char *why, size_t why_size)
+{
+    return decode(bytes, true, out, why, why_size);
 }
 
 static int system_error(char *why, size_t why_size)

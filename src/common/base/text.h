@@ -1,8 +1,7 @@
 /* text.h: reads text that people write: settings, ACL files, secrets, certificates and piped commands.
  *
- * Lines end with LF, CRLF or CR. The encoding is UTF-8, in which invalid bytes pass unchanged, or UTF-16, which is
- * converted to UTF-8. Byte order marks at the start of a line and a Ctrl-Z after the last line are dropped.
- * Thread-safe. */
+ * The encoding is UTF-8 without zero bytes; the error for any other names the line and the conversion. Lines end with
+ * LF, CRLF or CR. Byte order marks at the start of a line and a Ctrl-Z after the last line are dropped. Thread-safe. */
 #ifndef HF_BASE_TEXT_H
 #define HF_BASE_TEXT_H
 
@@ -11,14 +10,16 @@
 
 /* ---- a whole text ------------------------------------------------------------------------------------ */
 
-/* Appends the text to `out` as UTF-8 with LF after every line, followed by a zero byte that out->len does not count.
- * Line numbers are preserved. A text that contains a zero byte is rejected. Pipes are accepted like files.
+/* Appends the text to `out` with LF after every line, followed by a zero byte that out->len does not count.
+ * Line numbers are preserved. Pipes are accepted like files.
  *
  * On failure, nothing is appended and `why` contains the cause without the file name. The result is then HF_E_INVALID,
  * HF_E_LIMIT (more than bytes_max) or a system error such as HF_E_NOENT. */
 HF_MUST_CHECK int hf_text_read(const char *path, size_t bytes_max, struct hf_buf *out, char *why, size_t why_size);
 HF_MUST_CHECK int hf_text_read_fd(int fd, size_t bytes_max, struct hf_buf *out, char *why, size_t why_size);
 HF_MUST_CHECK int hf_text_decode(struct hf_slice bytes, struct hf_buf *out, char *why, size_t why_size);
+/* For a format that has no escapes for binary names: accepts all bytes except zero. */
+HF_MUST_CHECK int hf_text_decode_binary(struct hf_slice bytes, struct hf_buf *out, char *why, size_t why_size);
 
 /* Splits such a text into C strings in place. Initialize it with {.rest = (char *)text.data}. */
 struct hf_text_cursor {
@@ -30,20 +31,18 @@ char *hf_text_next_line(struct hf_text_cursor *c);
 
 /* ---- a stream of lines ------------------------------------------------------------------------------- */
 
-enum hf_text_encoding { HF_TEXT_UNKNOWN = 0, HF_TEXT_BYTES, HF_TEXT_UTF16_LITTLE, HF_TEXT_UTF16_BIG };
-
-/* Before the first use, zero all members except fd and has_quotes. Lines may contain zero bytes. */
+/* Before the first use, zero all members except fd and has_quotes. */
 struct hf_text_stream {
     int fd;
     bool has_quotes; /* lines are commands as redis-cli reads them: a lone CR inside quotes is data */
     uint64_t number; /* of the line read last, from 1 */
     /* May be set between lines: a byte order mark at the start of the next one is data. */
     bool is_in_literal;
-    enum hf_text_encoding encoding;
     /* private */
     struct hf_slice source; /* with fd -1 */
-    bool is_cr_alone;       /* the first line ended with a lone CR, so none is data */
-    bool is_after_cr;       /* a line has ended with CR: a following LF belongs to it */
+    bool is_binary;
+    bool is_cr_alone; /* the first line ended with a lone CR, so none is data */
+    bool is_after_cr; /* a line has ended with CR: a following LF belongs to it */
     uint8_t bytes[1 << 14];
     size_t at, end;
     bool has_ended, has_failed;

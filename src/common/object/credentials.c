@@ -53,7 +53,7 @@ static char *first_line(const struct renewal *r)
     const char *text = (const char *)r->text.data + strspn((const char *)r->text.data, " \t\r\n");
     size_t n = strcspn(text, "\r\n");
 
-    while (n > 0 && text[n - 1] == ' ')
+    while (n > 0 && (text[n - 1] == ' ' || text[n - 1] == '\t'))
         n--;
     return hf_asprintf("%.*s", (int)n, text);
 }

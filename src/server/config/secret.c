@@ -1,38 +1,15 @@
 /* secret.c: loads the secret that the nodes of a cluster share (peer-secret), from the settings or from a separate
  * file. Both sources fill the same members of struct hf_config. */
 #include "base/mem.h"
-#include "base/open.h"
 #include "base/text.h"
 #include "config/table.h"
 
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 /* Whoever sees two nodes meet can try secrets at home: it has to be one that nobody finds that way. */
 #define SECRET_MIN     16u
-#define LINE_BYTES     1024u
 #define FILE_BYTES_MAX (16u << 10)
-
-/* Releases up to 0.2 kept a byte order mark and blanks as part of the secret. Their reading becomes the former secret,
- * so that nodes of both releases accept each other during an upgrade. */
-static void keep_earlier_reading(struct hf_config *c)
-{
-    int fd = hf_open(c->peer_secret_file, O_RDONLY | O_CLOEXEC | O_NONBLOCK, 0);
-    char line[LINE_BYTES] = "";
-
-    if (fd < 0)
-        return;
-    if (pread(fd, line, sizeof line - 1, 0) > 0) {
-        line[strcspn(line, "\r\n")] = 0;
-        if (strstr(line, c->peer_secret) != NULL && strcmp(line, c->peer_secret) != 0) {
-            hf_free(c->peer_secret_former);
-            c->peer_secret_former = hf_strdup(line);
-        }
-    }
-    close(fd);
-}
 
 /* The present secret, and on a second line perhaps a former one. */
 static bool read_file(struct hf_config *c, char *err, size_t err_size)
@@ -50,8 +27,6 @@ static bool read_file(struct hf_config *c, char *err, size_t err_size)
         hf_free(c->peer_secret_former);
         c->peer_secret = hf_strdup(secret);
         c->peer_secret_former = hf_strdup(former != NULL ? former : "");
-        if (former == NULL)
-            keep_earlier_reading(c);
     }
     if (*why)
         snprintf(err, err_size, "cannot read peer-secret-file %s: %s", c->peer_secret_file, why);

@@ -193,7 +193,7 @@ void hf_config_markdown(struct hf_buf *out)
              "Versions up to 0.1 read quotes and backslashes differently: both `'a'` and `\"a\\b\"` had three\n"
              "characters. Such a line is rejected, with both interpretations in the message, unless the line\n"
              "`quoting redis` precedes it. The output of `holdfastd --print-config` begins with that line.\n\n"
-             "The file is UTF-8 or UTF-16, with or without a byte order mark, and its lines end with LF, CRLF or CR.\n"
+             "The file is UTF-8, with or without a byte order mark, and its lines end with LF, CRLF or CR.\n"
              "For a directive of `redis.conf` that is not a setting here, `--check` names any equivalent.\n");
     for (size_t i = 0; i < hf_n_settings; i++) {
         const struct hf_setting *s = &hf_settings_table[i];

@@ -2,6 +2,7 @@
 #include "base/address.h"
 #include "base/event_letters.h"
 #include "base/mem.h"
+#include "base/utf8.h"
 #include "base/util.h"
 #include "config/table.h"
 #include "consensus/consensus.h"
@@ -348,7 +349,8 @@ void hf_setting_print(const struct hf_config *c, const struct hf_setting *s, cha
 void hf_setting_quote(const char *value, struct hf_buf *out)
 {
     static const char letters[] = "nrtba", meant[] = "\n\r\t\b\a";
-    bool is_plain = *value != 0 && *value != '#';
+    bool is_text = hf_utf8_valid_len(hf_slice_str(value)) == strlen(value);
+    bool is_plain = is_text && *value != 0 && *value != '#';
 
     for (const char *c = value; *c; c++)
         is_plain = is_plain && (uint8_t)*c > ' ' && *c != 0x7f && !strchr("\"'\\", *c);
@@ -364,7 +366,7 @@ void hf_setting_quote(const char *value, struct hf_buf *out)
             hf_buf_printf(out, "\\%c", letters[letter - meant]);
         else if (*c == '"' || *c == '\\')
             hf_buf_printf(out, "\\%c", *c);
-        else if ((uint8_t)*c < ' ' || *c == 0x7f)
+        else if ((uint8_t)*c < ' ' || *c == 0x7f || (!is_text && (uint8_t)*c > 0x7f))
             hf_buf_printf(out, "\\x%02x", (unsigned)(uint8_t)*c);
         else
             hf_buf_put_u8(out, (uint8_t)*c);

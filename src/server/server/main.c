@@ -6,6 +6,7 @@
 #include "base/fs_guard.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "cipher/cipher.h"
 #include "command/secret.h"
 #include "config/conceal.h"
@@ -21,6 +22,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define TEXT_BYTES_MAX (64u << 20)
 
 /* Returns a setting that needs libcurl, or NULL. The archive's URL is in the replicated state, so only its credentials
  * show that it is in S3. */
@@ -61,6 +64,24 @@ static bool check_archive_keys(const struct hf_config *c, char *why, size_t why_
     return ok;
 }
 
+/* Checks only the encoding, because these files may be installed after the check. */
+static bool check_texts(const struct hf_config *c, struct hf_fs *fs, char *why, size_t why_size)
+{
+    const char *const paths[] = {c->aclfile, c->archive_credentials, c->tier_credentials};
+    char reason[128] = "";
+
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0] && !*reason; i++) {
+        struct hf_buf bytes = {0}, text = {0};
+
+        if (*paths[i] && hf_fs_read_all(fs, paths[i], TEXT_BYTES_MAX, &bytes) == 0 &&
+            (i == 0 ? hf_text_decode_binary : hf_text_decode)(hf_buf_slice(&bytes), &text, reason, sizeof reason) != 0)
+            snprintf(why, why_size, "cannot read %s: %s", paths[i], reason);
+        hf_buf_free(&bytes);
+        hf_buf_free(&text);
+    }
+    return !*reason;
+}
+
 /* --check includes the values that CONFIG SET has saved on this node, because they take precedence at startup. */
 static int check_only(struct hf_server *s)
 {
@@ -74,8 +95,9 @@ static int check_only(struct hf_server *s)
     hf_log_silence(true);
     if (rc == 0) {
         rc = hf_config_load_settings(c, env->fs, why, sizeof why);
-        if (rc == 0 && !(hf_certificates_check(env, &certificates, why, sizeof why) &&
-                         check_archive_keys(c, why, sizeof why) && check_libcurl(c, why, sizeof why)))
+        if (rc == 0 &&
+            !(hf_certificates_check(env, &certificates, why, sizeof why) && check_archive_keys(c, why, sizeof why) &&
+              check_texts(c, env->fs, why, sizeof why) && check_libcurl(c, why, sizeof why)))
             rc = HF_E_INVALID;
         if (rc == 0 && (hf_peer_port_check(c, why, sizeof why) < 0 || !hf_lockout_check(c, env->fs, why, sizeof why)))
             rc = HF_E_INVALID;

@@ -127,7 +127,7 @@ bool import_run_dump(struct hf_input *in, const char *encoding, const char *path
     const char *orphan;
     bool is_ok;
 
-    if (!hf_input_check_format(in->name, in->bytes) || !hf_input_decode(in, encoding, false))
+    if (!hf_input_check_format(in->name, in->bytes) || !hf_input_decode(in, encoding))
         return false;
     d.db = hf_dump_db_open(path, hf_tool_is_stopped);
     hf_tool_progress_begin(&progress, "reading", in->bytes.len, true, is_quiet || in->bytes.len <= REPORT_BYTES);

@@ -37,7 +37,7 @@ static bool is_of_redis(struct hf_slice bytes)
            (has_digit_after(bytes, "*") && memmem(bytes.ptr, bytes.len < 16 ? bytes.len : 16, "\r\n$", 3));
 }
 
-/* Zero bytes and byte order marks are dropped, so that UTF-16 is recognized too. */
+/* Zero bytes and byte order marks are dropped, so that a dump in UTF-16 needs only --encoding. */
 static bool begins_like_sql(struct hf_slice bytes)
 {
     static const char *const starts[][2] = {

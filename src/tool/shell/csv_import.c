@@ -12,7 +12,7 @@
 
 const char csv_import_options_help[] =
     "      --separator CHARACTER   such as ';' or tab (default: the one that fits the rows)\n"
-    "      --encoding NAME         such as windows-1250 or shift_jis (default: UTF-8, UTF-16 or Windows-1252)\n"
+    "      --encoding NAME         such as windows-1250, utf-16 or shift_jis (default: UTF-8)\n"
     "      --skip N                omit the first N lines (default: a title above the header)\n"
     "      --header                the first row has the names of the columns\n"
     "      --no-header             the first row is data\n"
@@ -263,7 +263,7 @@ static int import(struct job *j)
 
     if (code != HF_TOOL_OK)
         return code;
-    if (!check_policy(j) || !hf_input_decode(j->in, c->encoding, true) || !check_file(j))
+    if (!check_policy(j) || !hf_input_decode(j->in, c->encoding) || !check_file(j))
         return HF_TOOL_FAILED;
     plan_statements(j);
     if (!c->is_dry)

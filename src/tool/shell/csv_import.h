@@ -8,7 +8,7 @@
 
 struct csv_import {
     struct csv_options options;
-    const char *encoding; /* NULL = recognize it */
+    const char *encoding; /* NULL = UTF-8 */
     const char *table;
     enum {
         CSV_APPEND,

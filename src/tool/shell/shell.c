@@ -38,10 +38,7 @@ static void take_line(struct shell *sh, struct hf_slice line)
 
     while (indent + 1 < line.len && (line.ptr[indent] == ' ' || line.ptr[indent] == '\t'))
         indent++;
-    if (memchr(line.ptr, 0, line.len)) {
-        reject_input(sh, in->line,
-                     "the input contains a zero byte, so it is not SQL; holdfast import loads a database file");
-    } else if (in->split.sql.len + line.len > STATEMENT_MIB_MAX << 20) {
+    if (in->split.sql.len + line.len > STATEMENT_MIB_MAX << 20) {
         reject_input(sh, in->split.sql.len > 0 ? in->first : in->line, "the statement is longer than 256 MiB");
     } else if (line.ptr[indent] == '.' && in->split.sql.len == 0 && !in->split.closing) {
         shell_flush(sh);

@@ -162,9 +162,6 @@ static int send_text(struct stream *s, struct hf_text_stream *in, uint64_t timeo
 
         if (taken < 0) {
             result = 1;
-        } else if (in->number == 1 && in->encoding != HF_TEXT_BYTES && line.len > 0 && line.data[0] == '*') {
-            snprintf(why, why_size, "the input is RESP in UTF-16, which invalidates its byte counts: save it as UTF-8");
-            result = 1;
         } else if (!hf_cli_words_split(&w, hf_slice(line.data, line.len))) {
             snprintf(why, why_size, "line %" PRIu64 ": a quote is not closed, or is not followed by a space",
                      in->number);

@@ -3,6 +3,7 @@
 #include "tool/input.h"
 
 #include "base/mem.h"
+#include "base/utf8.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -72,7 +73,8 @@ void hf_input_release(struct hf_slice bytes, size_t at, size_t *released)
     *released = end;
 }
 
-uint64_t hf_input_line_at(struct hf_slice bytes, size_t at)
+/* The number of the line that contains a byte, from 1. */
+static uint64_t line_at(struct hf_slice bytes, size_t at)
 {
     uint64_t line = 1;
     size_t released = 0;
@@ -374,7 +376,7 @@ static bool copy_converted(struct copy *c, iconv_t converter, size_t *left)
     return is_ok;
 }
 
-bool hf_input_convert(struct hf_input *in, const char *encoding)
+static bool convert(struct hf_input *in, const char *encoding)
 {
     iconv_t converter = iconv_open("UTF-8", encoding);
     size_t left = 0;
@@ -391,6 +393,28 @@ bool hf_input_convert(struct hf_input *in, const char *encoding)
         return hf_tool_fail(false,
                             "%s, line %" PRIu64 ": the text is not valid %s; --encoding NAME selects another "
                             "encoding; nothing was imported",
-                            in->name, hf_input_line_at(in->bytes, in->bytes.len), encoding);
+                            in->name, line_at(in->bytes, in->bytes.len), encoding);
     return is_ok;
+}
+
+/* No encoding is guessed: most bytes are valid in many code pages. UTF-16 without a byte order mark has zero bytes. */
+bool hf_input_decode(struct hf_input *in, const char *encoding)
+{
+    struct hf_slice text = in->bytes;
+    size_t at = 0, released = 0;
+
+    if (encoding)
+        return convert(in, encoding);
+    for (size_t n = 1; n != 0 && at < text.len; at += n) {
+        if (!hf_input_may_continue(in))
+            return false;
+        n = strnlen((const char *)text.ptr + at, text.len - at < COPY_BYTES ? text.len - at : COPY_BYTES);
+        n = hf_utf8_valid_len(hf_slice(text.ptr + at, n));
+        hf_input_release(text, at + n, &released);
+    }
+    return at == text.len ||
+           hf_tool_fail(false,
+                        "%s, line %" PRIu64 ": the text is not UTF-8; specify its encoding, as in --encoding "
+                        "windows-1250 or --encoding utf-16; nothing was imported",
+                        in->name, line_at(text, at));
 }

@@ -32,18 +32,10 @@ void hf_input_release(struct hf_slice bytes, size_t at, size_t *released);
 bool hf_input_may_continue(const struct hf_input *in);
 /* Fails for an archive, a workbook or another compression, and names the format. */
 bool hf_input_check_format(const char *name, struct hf_slice bytes);
-/* Replaces the bytes with their conversion from `encoding`, a name of iconv, to UTF-8. */
-bool hf_input_convert(struct hf_input *in, const char *encoding);
-/* The number of the line that contains a byte, from 1. */
-uint64_t hf_input_line_at(struct hf_slice bytes, size_t at);
+/* Converts a text from `encoding`, a name of iconv, to UTF-8. If that is NULL, the text must be UTF-8 without zero
+ * bytes. A byte order mark remains. */
+bool hf_input_decode(struct hf_input *in, const char *encoding);
 /* Creates a directory that only this user can access. The caller removes it and frees the path. NULL is for false. */
 char *hf_input_make_folder(const char *tmp);
-
-/* ---- encoding.c ------------------------------------------------------------------------------------------ */
-
-/* Converts a text from `encoding`. If that is NULL, it recognizes UTF-16 and UTF-32, and with `must_be_valid` also
- * Windows-1252; other bytes that are not UTF-8 are then an error, and otherwise cause a warning. A byte order
- * mark remains. */
-bool hf_input_decode(struct hf_input *in, const char *encoding, bool must_be_valid);
 
 #endif

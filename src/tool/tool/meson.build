@@ -9,7 +9,6 @@ sources = files(
   'compact.c',
   'connect.c',
   'edit.c',
-  'encoding.c',
   'errors.c',
   'follow_status.c',
   'info.c',

@@ -141,7 +141,7 @@ START_TEST(test_encodings_and_line_ends)
 {
     static const char text[] = "# a node\nrequirepass tulip\nmaxclients 250\n";
     static const char marked[] = "\xef\xbb\xbf# a node\r\nrequirepass tulip\r\n\xef\xbb\xbfmaxclients 250";
-    char changed[2 * sizeof text + 2];
+    char changed[sizeof text];
     struct hf_config c;
     size_t n = strlen(text);
 
@@ -154,14 +154,9 @@ START_TEST(test_encodings_and_line_ends)
         changed[i] = text[i] == '\n' ? '\r' : text[i];
     expect_password(changed, n, "tulip");
 
-    for (int order = 0; order < 2; order++) { /* UTF-16, little end first and last, without and with the mark */
-        memset(changed, 0, sizeof changed);
-        for (size_t i = 0; i < n; i++)
-            changed[2 + 2 * i + (size_t)order] = text[i];
-        expect_password(changed + 2, 2 * n, "tulip");
-        memcpy(changed, order ? "\xfe\xff" : "\xff\xfe", 2);
-        expect_password(changed, 2 + 2 * n, "tulip");
-    }
+    expect_password("requirepass \"caf\\xe9\"", 21, "caf\xe9");
+    ck_assert_int_lt(load(&c, "\nrequirepass caf\xe9", 17), 0);
+    ck_assert_msg(strstr(err, "line 2 is not UTF-8") != NULL, "%s", err);
     ck_assert_int_lt(load(&c, "# a node\n\0requirepass tulip\n", 28), 0);
     ck_assert_msg(strstr(err, "line 2 has a zero byte") != NULL, "%s", err);
     ck_assert_int_eq(load(&c, "", 0), 0);
