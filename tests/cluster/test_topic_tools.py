@@ -94,7 +94,7 @@ def check_positions(tool):
     tool("produce t --json", "".join(f'{{"value":"{i}","timestamp":{NOON + i * 1000}}}\n' for i in range(6)).encode())
     for options, values in (("--last 2", b"45"), ("--from end", b""), ("--from 3 -n 2", b"34"),
                             ("--since 2026-03-01T13:00:02.5+01:00", b"345"), (f"--since {NOON + 5000}", b"5"),
-                            ("--since 2026-03-02", b""), ("--since 36500d", b"012345"), ("--group g -n 2", b"01"),
+                            ("--since 2026-03-02Z", b""), ("--since 36500d", b"012345"), ("--group g -n 2", b"01"),
                             ("--group g -n 1 --from end", b"2")):
         assert tool(f"consume t {options}").replace(b"\n", b"") == values, options
     assert tool("consume t --last 1 -v") == b"0\t5\t2026-03-01T12:00:05.000Z\t5\n"
@@ -108,11 +108,11 @@ def check_positions(tool):
     assert "NOTOPIC" in tool("group reset g t --to 0 --partition 1 --dry-run", code=1)
     assert tool.json("group describe g")["lag"] == 6
     tool.env["TZ"] = "IST-5:30"
-    notice = b"--since '2026-03-01T12:00:04', read as UTC, is 2026-03-01T12:00:04.000Z (2026-03-01 17:30:04 IST)\n"
     for line, wanted in ("consume t", b"4\n5\n"), ("group reset g t --json", b'"offset":4'):
-        for zone, errors in ("", notice), ("Z", b""):
-            out, err = tool.start(f"{line} --since 2026-03-01T12:00:04{zone}").communicate(timeout=PATIENCE)
-            assert wanted in out and err == errors, (line, out, err)
+        assert "needs a time zone" in tool(f"{line} --since 2026-03-01T12:00:04", code=2)
+        for time in "12:00:04Z", "17:30:04IST":
+            out, err = tool.start(f"{line} --since 2026-03-01T{time}").communicate(timeout=PATIENCE)
+            assert wanted in out and err == b"", (line, out, err)
     tool("group delete g")
     assert tool.json("group list") == []
 

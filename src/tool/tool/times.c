@@ -302,8 +302,7 @@ static bool normalize(const char *text, char out[TEXT_SIZE])
     return *text == 0;
 }
 
-static bool parse(const char *text, int64_t now_ms, bool is_utc, int64_t *ms, bool *lacks_zone, char *why,
-                  size_t why_size)
+static bool parse(const char *text, int64_t now_ms, int64_t *ms, bool *lacks_zone, char *why, size_t why_size)
 {
     struct civil c = {.zone = ""};
     char plain[TEXT_SIZE];
@@ -316,7 +315,6 @@ static bool parse(const char *text, int64_t now_ms, bool is_utc, int64_t *ms, bo
             return true;
         if (parse_civil(plain, &c)) {
             *lacks_zone = !c.has_offset && !*c.zone;
-            c.has_offset |= is_utc && *lacks_zone;
             return resolve(&c, now_ms, ms, why, why_size);
         }
     }
@@ -324,11 +322,11 @@ static bool parse(const char *text, int64_t now_ms, bool is_utc, int64_t *ms, bo
     return false;
 }
 
-bool hf_time_parse(const char *text, int64_t now_ms, bool is_utc, int64_t *ms, char *why, size_t why_size)
+bool hf_time_parse(const char *text, int64_t now_ms, int64_t *ms, char *why, size_t why_size)
 {
     bool lacks_zone;
 
-    return parse(text, now_ms, is_utc, ms, &lacks_zone, why, why_size);
+    return parse(text, now_ms, ms, &lacks_zone, why, why_size);
 }
 
 /* ---- output -------------------------------------------------------------------------------------------- */
@@ -350,19 +348,22 @@ bool hf_time_option(const char *option, const char *text, unsigned flags, int64_
 {
     static int64_t now_ms; /* the same for all options, however often they are read */
     char why[160], utc[HF_TIME_SIZE], local[HF_TIME_SIZE] = "";
-    bool is_utc = (flags & HF_TIME_LEGACY_UTC) != 0, lacks_zone;
-    const char *zone = is_utc ? ", read as UTC," : ", read as local time,";
+    bool lacks_zone;
     time_t seconds;
     struct tm tm;
 
     if (now_ms == 0)
         now_ms = hf_time_now();
-    if (!parse(text, now_ms, is_utc, ms, &lacks_zone, why, sizeof why))
+    if (!parse(text, now_ms, ms, &lacks_zone, why, sizeof why))
         return hf_tool_fail(false, "%s '%s' %s", option, text, why);
+    if (lacks_zone && (flags & HF_TIME_NEEDS_ZONE) != 0)
+        return hf_tool_fail(false, "%s '%s' needs a time zone: append Z for UTC, or an offset such as +01:00", option,
+                            text);
     seconds = (time_t)(*ms / 1000);
     if (localtime_r(&seconds, &tm) && tm.tm_gmtoff != 0)
         strftime(local, sizeof local, " (%Y-%m-%d %H:%M:%S %Z)", &tm);
-    if ((flags & HF_TIME_QUIET) == 0 && (lacks_zone || !is_utc))
-        fprintf(stderr, "%s '%s'%s is %s%s\n", option, text, lacks_zone ? zone : "", hf_time_format(*ms, utc), local);
+    if ((flags & HF_TIME_QUIET) == 0)
+        fprintf(stderr, "%s '%s'%s is %s%s\n", option, text, lacks_zone ? ", read as local time," : "",
+                hf_time_format(*ms, utc), local);
     return true;
 }

@@ -10,14 +10,13 @@
 
 int64_t hf_time_now(void);
 /* Parses ISO 8601, a time of day ("14:30", "yesterday 9pm"), an age ("10m ago", "2 hours ago"), "now" or a Unix time.
- * A time without a zone is local, unless is_utc is set. On failure, `why` has the cause without the text. */
-bool hf_time_parse(const char *text, int64_t now_ms, bool is_utc, int64_t *ms, char *why, size_t why_size);
+ * A time without a zone is local. On failure, `why` has the cause without the text. */
+bool hf_time_parse(const char *text, int64_t now_ms, int64_t *ms, char *why, size_t why_size);
 
 enum hf_time_flags {
     HF_TIME_QUIET = 1, /* print only an error */
-    /* Released in consume and group: a time without a zone is UTC, and only such a time is reported. New subcommands
-     * do not use this flag. */
-    HF_TIME_LEGACY_UTC = 2,
+    /* For consume and group. Scripts for earlier releases omit the zone and mean UTC, so local time would be wrong. */
+    HF_TIME_NEEDS_ZONE = 2,
 };
 /* Parses the value of an option; every subcommand reads times through this function. Prints an error, or how the value
  * was read, on stderr. */

@@ -5,7 +5,7 @@
 
 bool topics_parse_time(const char *text, int64_t *ms)
 {
-    return hf_time_option("--since", text, HF_TIME_LEGACY_UTC, ms);
+    return hf_time_option("--since", text, HF_TIME_NEEDS_ZONE | HF_TIME_QUIET, ms);
 }
 
 void topics_put_time(struct hf_buf *out, int64_t ms)

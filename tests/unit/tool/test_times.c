@@ -73,7 +73,7 @@ START_TEST(a_valid_time_is_read)
     char why[160] = "", text[HF_TIME_SIZE];
     int64_t ms = 0;
 
-    ck_assert_msg(hf_time_parse(valid[_i][0], NOW, false, &ms, why, sizeof why), "%s %s", valid[_i][0], why);
+    ck_assert_msg(hf_time_parse(valid[_i][0], NOW, &ms, why, sizeof why), "%s %s", valid[_i][0], why);
     ck_assert_str_eq(hf_time_format(ms, text), valid[_i][1]);
 }
 END_TEST
@@ -83,18 +83,8 @@ START_TEST(an_invalid_time_is_explained)
     char why[160] = "";
     int64_t ms;
 
-    ck_assert_msg(!hf_time_parse(invalid[_i][0], NOW, false, &ms, why, sizeof why), "%s", invalid[_i][0]);
+    ck_assert_msg(!hf_time_parse(invalid[_i][0], NOW, &ms, why, sizeof why), "%s", invalid[_i][0]);
     ck_assert_msg(strstr(why, invalid[_i][1]), "%s %s", invalid[_i][0], why);
-}
-END_TEST
-
-START_TEST(the_default_zone_can_be_utc)
-{
-    char why[160];
-    int64_t ms;
-
-    ck_assert(hf_time_parse("2026-07-01 10:00", 0, true, &ms, why, sizeof why) && ms == NOW);
-    ck_assert(hf_time_parse("2026-07-01 12:00 CEST", 0, true, &ms, why, sizeof why) && ms == NOW);
 }
 END_TEST
 
@@ -108,7 +98,6 @@ int main(void)
     setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
     tcase_add_loop_test(c, a_valid_time_is_read, 0, sizeof valid / sizeof valid[0]);
     tcase_add_loop_test(c, an_invalid_time_is_explained, 0, sizeof invalid / sizeof invalid[0]);
-    tcase_add_test(c, the_default_zone_can_be_utc);
     suite_add_tcase(suite, c);
     srunner_run_all(runner, CK_NORMAL);
     failed = srunner_ntests_failed(runner);
