@@ -345,6 +345,16 @@ def test_the_directory_follows_the_machines():
         assert "id 3\n" in f.text("s", "node3~1", "holdfast.conf") and os.path.exists(f.at("s", "node3~2"))
 
 
+def test_blanks_that_an_editor_left_are_not_part_of_a_password():
+    with folder() as f:
+        assert f.setup(*THREE, "--password", "tulip")[0] == 0
+        for text, code in (" \n", 1), ("\ttulip \r\n", 0):
+            with open(f.at("s", "password"), "w", encoding="utf-8") as password:
+                password.write(text)
+            assert f.setup("--add", NOBODY[8])[0] == code
+        assert 'requirepass "tulip"' in f.lines("node4")
+
+
 def test_a_second_site_in_the_folders():
     west = [f"west{i}={NOBODY[3 + i]}" for i in (1, 2, 3)]
     with folder() as f:

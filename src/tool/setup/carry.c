@@ -191,6 +191,18 @@ static bool read_folder(struct hf_setup *s, const struct hf_setup_machine *m, ch
     return rc == 0 || rc == HF_E_NOENT;
 }
 
+/* Blanks around the password are part of it only if all machines have them too, as after --password. */
+static bool is_password_in_use(const struct hf_setup *s)
+{
+    for (uint32_t i = 0; i < s->n_known; i++) {
+        const struct hf_setup_setting *x = hf_setup_find(&s->known[i].edits, "requirepass");
+
+        if (!x || !x->value || strcmp(x->value, s->password) != 0)
+            return false;
+    }
+    return s->n_known != 0;
+}
+
 bool hf_setup_read_known(struct hf_setup *s)
 {
     char why[WHY_BYTES];
@@ -198,6 +210,8 @@ bool hf_setup_read_known(struct hf_setup *s)
     for (uint32_t i = 0; i < s->n; i++)
         if (!read_folder(s, &s->machines[i], why, sizeof why))
             return hf_tool_fail(false, "%s", why);
+    if (!is_password_in_use(s))
+        hf_setup_trim_password(s->password);
     if (s->n_known == 0)
         hf_buf_printf(&s->warnings, "holdfast: warning: %s has no machine's holdfast.conf, so no settings were kept\n",
                       s->dir);

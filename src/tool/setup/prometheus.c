@@ -47,6 +47,7 @@ bool hf_setup_choose_scraper(struct hf_setup *s, bool is_new)
         return true;
     if (!hf_setup_load_password(s, PASSWORD_FILE, s->scraper.password))
         return false;
+    hf_setup_trim_password(s->scraper.password); /* as Prometheus does */
     s->scraper.is_new = !*s->scraper.password && s->task != HF_SETUP_REMOVE;
     if (s->scraper.is_new && !hf_setup_make_password(s->scraper.password))
         return false;

@@ -148,7 +148,7 @@ bool hf_setup_load_password(const struct hf_setup *s, const char *name, char out
         return true;
     }
     n = rc == 0 ? strcspn((const char *)text.data, "\n") : 0;
-    if (n > 0 && n <= HF_SETUP_PASSWORD_BYTES)
+    if (n > 0 && n <= HF_SETUP_PASSWORD_BYTES && strspn((const char *)text.data, BLANKS) < n)
         snprintf(out, HF_SETUP_PASSWORD_BYTES + 1, "%.*s", (int)n, (const char *)text.data);
     else if (rc == 0)
         hf_tool_error("the first line of %s must be the password, of at most %d characters", path,
@@ -157,6 +157,14 @@ bool hf_setup_load_password(const struct hf_setup *s, const char *name, char out
         hf_tool_error("cannot read %s: %s", path, why);
     hf_buf_free(&text);
     return *out != 0;
+}
+
+void hf_setup_trim_password(char *password)
+{
+    const char *line = hf_text_next_line(&(struct hf_text_cursor){.rest = password});
+
+    if (line)
+        memmove(password, line, strlen(line) + 1);
 }
 
 bool hf_setup_make_password(char out[HF_SETUP_PASSWORD_BYTES + 1])
