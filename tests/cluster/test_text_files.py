@@ -116,6 +116,16 @@ def test_sql_guards_formulas_in_csv():
         assert names("--raw") == ["=name", *formulas, *others, "=\ufffd"]
 
 
+def test_json_keeps_different_bytes_apart():
+    with Cluster(1) as c:
+        server, both = at(c.leader()), ["é", {"hex": "e9"}]
+        c.leader().call("RPUSH", b"\xe9", "é", b"\xe9")
+        assert json.loads(succeed("cli", *server, "--json", "--quoted-input", "LRANGE", '"\\xe9"', 0, -1)) == both
+        assert json.loads(succeed("cli", *server, "--json", "--scan")) == both[1]
+        code, _, err = tool("sql", *server, "--json", 'SELECT 1 AS "\udce9"')
+        assert code == 1 and "not UTF-8" in err, err
+
+
 def test_logs_escape_bidirectional_controls():
     name = "ann\u202e\u2066"
     with tempfile.TemporaryDirectory() as folder:

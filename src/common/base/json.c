@@ -20,7 +20,7 @@ struct hf_slice hf_json_escape_next(struct hf_slice *text, enum hf_json_style st
         return hf_slice(c == '\n' ? "\\n" : c == '\r' ? "\\r" : "\\t", 2);
     if (n != 0 && (!hf_utf8_is_control(c) || (is_tool && c > 0xff)))
         return character;
-    snprintf(escape, HF_JSON_ESCAPE_BYTES, "\\u%04x", n != 0 || is_tool ? c & 0xffffu : 0xfffdu);
+    snprintf(escape, HF_JSON_ESCAPE_BYTES, "\\u%04x", n != 0 ? c & 0xffffu : 0xfffdu);
     return hf_slice_str(escape);
 }
 
@@ -28,6 +28,10 @@ void hf_json_string(struct hf_buf *out, struct hf_slice text, enum hf_json_style
 {
     char escape[HF_JSON_ESCAPE_BYTES];
 
+    if (style == HF_JSON_TOOL && hf_utf8_valid_len(text) != text.len) {
+        hf_json_bytes(out, text, HF_JSON_ALWAYS_HEX);
+        return;
+    }
     hf_buf_put_u8(out, '"');
     while (text.len != 0) {
         struct hf_slice part = hf_slice(text.ptr, 0);
@@ -54,7 +58,7 @@ void hf_json_member(struct hf_buf *out, const char *name, const char *text, enum
 
 void hf_json_bytes(struct hf_buf *out, struct hf_slice bytes, enum hf_json_bytes_form form)
 {
-    if (form == HF_JSON_LEGACY_LATIN1 || (form == HF_JSON_HEX_IF_BINARY && hf_utf8_valid_len(bytes) == bytes.len)) {
+    if (form == HF_JSON_HEX_IF_BINARY) {
         hf_json_string(out, bytes, HF_JSON_TOOL);
         return;
     }

@@ -9,8 +9,8 @@
 enum hf_json_style {
     /* Logs and HTTP: a byte that is not valid UTF-8 becomes U+FFFD. Escapes all that hf_utf8_is_control names. */
     HF_JSON_SERVER,
-    /* The output of `holdfast --json`: such a byte becomes \u00XX. Escapes the C0 and C1 controls and DEL, and writes
-     * \n, \r and \t in their short form. */
+    /* The output of `holdfast --json`: a text with such a byte becomes {"hex":"00ff"}. Escapes the C0 and C1 controls
+     * and DEL, and writes \n, \r and \t in their short form. */
     HF_JSON_TOOL,
 };
 
@@ -19,12 +19,10 @@ void hf_json_string(struct hf_buf *out, struct hf_slice text, enum hf_json_style
 /* Appends "name":"text", after a comma unless `out` ends with an opening brace. */
 void hf_json_member(struct hf_buf *out, const char *name, const char *text, enum hf_json_style style);
 
-/* The form of users' data, such as keys and values, in the output of `holdfast --json`. New subcommands use
- * HF_JSON_HEX_IF_BINARY. */
+/* The form of users' data, such as keys and values, in the output of `holdfast --json`. */
 enum hf_json_bytes_form {
     HF_JSON_HEX_IF_BINARY, /* a string if the bytes are valid UTF-8, otherwise {"hex":"00ff"} */
     HF_JSON_ALWAYS_HEX,    /* for a type that is binary by definition, such as an SQL blob */
-    HF_JSON_LEGACY_LATIN1, /* always a string, so 0xe9 and U+00E9 look alike. Released in cli, log and import */
 };
 void hf_json_bytes(struct hf_buf *out, struct hf_slice bytes, enum hf_json_bytes_form form);
 

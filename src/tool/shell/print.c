@@ -310,6 +310,9 @@ static bool print_names(void *data, unsigned n, const char *const *names)
     for (unsigned i = 0; i < n; i++) {
         struct hf_show_value name = {HF_SHOW_TEXT, hf_slice_str(names[i])};
 
+        if (p->mode == HF_PRINT_JSON && hf_utf8_valid_len(name.text) != name.text.len)
+            return hf_tool_fail(false, "the name of column %u is not UTF-8, which JSON requires; rename it with AS",
+                                i + 1);
         if (p->mode == HF_PRINT_JSON) {
             put_json(&p->names, &name);
             hf_buf_put_u8(&p->names, 0);

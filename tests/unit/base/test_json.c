@@ -5,7 +5,7 @@
 #include "base/utf8.h"
 
 static const struct {
-    const char *text, *server, *tool; /* tool: NULL if it is the same */
+    const char *text, *server, *tool; /* tool: NULL if it is the same; the hexadecimal digits of an invalid text */
     size_t valid_len;
 } cases[] = {
     {"", "", NULL, 0},
@@ -13,10 +13,10 @@ static const struct {
     {"\n\r\t\b\x7f", "\\u000a\\u000d\\u0009\\u0008\\u007f", "\\n\\r\\t\\u0008\\u007f", 5},
     {"\xc2\x9b\xc2\xa0\xf4\x8f\xbf\xbf", "\\u009b\xc2\xa0\xf4\x8f\xbf\xbf", NULL, 8},
     {"\xe2\x80\xa8", "\\u2028", "\xe2\x80\xa8", 3},
-    {"a\xe2\x80", "a\\ufffd\\ufffd", "a\\u00e2\\u0080", 1},                                  /* truncated */
-    {"\xc0\xa2", "\\ufffd\\ufffd", "\\u00c0\\u00a2", 0},                                     /* overlong */
-    {"\xed\xa0\x80", "\\ufffd\\ufffd\\ufffd", "\\u00ed\\u00a0\\u0080", 0},                   /* a surrogate */
-    {"\xf4\x90\x80\x80", "\\ufffd\\ufffd\\ufffd\\ufffd", "\\u00f4\\u0090\\u0080\\u0080", 0}, /* above U+10FFFF */
+    {"a\xe2\x80", "a\\ufffd\\ufffd", "61e280", 1},                       /* truncated */
+    {"\xc0\xa2", "\\ufffd\\ufffd", "c0a2", 0},                           /* overlong */
+    {"\xed\xa0\x80", "\\ufffd\\ufffd\\ufffd", "eda080", 0},              /* a surrogate */
+    {"\xf4\x90\x80\x80", "\\ufffd\\ufffd\\ufffd\\ufffd", "f4908080", 0}, /* above U+10FFFF */
 };
 
 START_TEST(test_strings)
@@ -27,7 +27,8 @@ START_TEST(test_strings)
     hf_json_member(&got, "a", cases[_i].text, HF_JSON_SERVER);
     hf_json_member(&got, "b", cases[_i].text, HF_JSON_TOOL);
     hf_buf_put_u8(&got, 0);
-    hf_buf_printf(&want, "{\"a\":\"%s\",\"b\":\"%s\"", cases[_i].server,
+    hf_buf_printf(&want, "{\"a\":\"%s\",\"b\":", cases[_i].server);
+    hf_buf_printf(&want, cases[_i].valid_len == strlen(cases[_i].text) ? "\"%s\"" : "{\"hex\":\"%s\"}",
                   cases[_i].tool ? cases[_i].tool : cases[_i].server);
     ck_assert_str_eq((char *)got.data, (char *)want.data);
     ck_assert_uint_eq(hf_utf8_valid_len(hf_slice_str(cases[_i].text)), cases[_i].valid_len);
@@ -40,14 +41,13 @@ START_TEST(test_bytes)
 {
     struct hf_buf got = {0};
 
-    for (enum hf_json_bytes_form form = HF_JSON_HEX_IF_BINARY; form <= HF_JSON_LEGACY_LATIN1; form++) {
+    for (enum hf_json_bytes_form form = HF_JSON_HEX_IF_BINARY; form <= HF_JSON_ALWAYS_HEX; form++) {
         hf_json_bytes(&got, hf_slice_str("a\n"), form);
         hf_json_bytes(&got, hf_slice_str("a\xe9"), form);
     }
     hf_buf_put_u8(&got, 0);
     ck_assert_str_eq((char *)got.data, "\"a\\n\"{\"hex\":\"61e9\"}"
-                                       "{\"hex\":\"610a\"}{\"hex\":\"61e9\"}"
-                                       "\"a\\n\"\"a\\u00e9\"");
+                                       "{\"hex\":\"610a\"}{\"hex\":\"61e9\"}");
     hf_buf_free(&got);
 }
 END_TEST
