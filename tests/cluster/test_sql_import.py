@@ -118,10 +118,16 @@ def check_spreadsheets(u):
     expected = ["id INTEGER,name TEXT,price REAL", "1,'Zoë, \"Z\"',1234.5", "2,'€ 5'' 3\"',NULL"]
     for data in (text, "\ufeff" + text.replace("\n", "\r\n"), text.replace("\n", "\r")[:-1],
                  "\ufeff" + german.replace(";", "\t"), german,
-                 "sep=;\r\n" + german, text.replace("\n", ",,\n\n , ,\n") + "\x1a", "Report,,\n,,\n" + text,
-                 "Sales, 2024\n" + german, "From,Ada\nTo,Bob\n\n" + text, gzip.compress(text.encode())):
+                 "sep=;\r\n" + german, text.replace("\n", ",,\n\n , ,\n") + "\x1a", gzip.compress(text.encode())):
         assert u.load(data) == expected, data
-    assert u.load('a,a,,A_2, b ,"x"");--"\n"1\r\n2",=1+1,x, y ,"",\n') == [
+    for title, data in ("Report,,\n,,\n", text), ("Sales, 2024\n", german), ("From,Ada\nTo,Bob\n\n", text):
+        lines = str(title.count("\n"))
+        u.execute("DROP TABLE t")
+        assert f"or --skip {lines};" in u.refused(title + data)
+        assert u.load(title + data, "--skip", lines) == expected
+    assert u.load(",\n,\n1,2\n,\n", "--skip", "1", "--no-header")[1:] == ["NULL,NULL", "1,2", "NULL,NULL"]
+    assert u.load("a,b\n1,2\n,\n", "--omit-empty")[1:] == ["1,2"]
+    assert u.load('a,a,,A_2, b ,"x"");--"\n"1\r\n2",=1+1,x, y ,"",\n', "--header") == [
         'a TEXT,a_2_2 TEXT,column3 TEXT,A_2 TEXT,b TEXT,x");-- TEXT', "'1\r\n2','=1+1','x',' y ','',NULL"]
     assert u.load("a,b,\nx,y\nz,z,3\n")[1:] == ["'x','y',NULL", "'z','z',3"]
     texts = "01234,12345678901234567890,+4930123,1E5,100.200.100.200,0.1234567890123456789"
@@ -137,6 +143,7 @@ def check_ambiguous_files(u):
             ("a;b,c\nx;y,z\n", "line 1: the separator may be", ["--separator", ";"], "'x','y,z'"),
             ("a;b\nx;1\ny;1.234\n", "line 3: the '.' of \"1.234\"", ["--decimal", ","], "'y',1234"),
             ('a,b\nx,"1,234"\n', "line 2: the ',' of", ["--text"], "'x','1,234'"),
+            ("a,A\nx,y\n", 'line 1: the name "A" is repeated', ["--header"], "'x','y'"),
             ("1,x\n2,y\n", "line 1: the first row contains a number", ["--no-header"], "2,'y'"),
             ("land,2024\nx,1\n", "line 1: the first row contains a number", ["--header"], "'x',1"),
             ("name\nDoe,J\nRoe,M\n", "line 1: the table may begin here, or on line 2", ["--skip", "1"], "'Roe','M'"),
@@ -163,7 +170,8 @@ def check_ambiguous_files(u):
 def check_existing_tables(u):
     u.execute("DROP TABLE t", "CREATE TABLE t(id INTEGER PRIMARY KEY, zip TEXT NOT NULL, price REAL DEFAULT 9, "
                               "boss INT REFERENCES t, twice AS (id * 2))")
-    u.run("import", u.save("t.csv", "Staff\n\nZIP;Boss;ID;twice\n007;2;1;0\n;;2;0\n"))
+    assert "or --skip 2;" in u.refused("Staff\n\nZIP;Boss;ID;twice\n007;2;1;0\n;;2;0\n")
+    u.run("import", "t.csv", "--skip", "2")
     u.run("sql", f".import --csv -skip 1 {u.save('more.txt', 'w;x;y;z' + chr(10) + '3;1,5;1,5;')} t")
     u.run("sql", stdin=f".separator ;\n.import {u.save('tie.txt', '4;a,b,c,d;;')} t\n")
     before = u.table()
@@ -171,6 +179,7 @@ def check_existing_tables(u):
     for data, message in [("id,zip\n5,a\n1,b\n", "t.csv, line 3: UNIQUE constraint failed"),
                           ("id,zip,boss\n5,a,6\n", "FOREIGN KEY"), ("id,zip,tax\n5,a,1\n", 'no column "tax"'),
                           ("id,zip,boss\n5,a,001\n", 'line 2: "001" in the column "boss" would lose digits'),
+                          ("id,zip,price\n5,a,12345678901234567.89\n", "would lose digits"),
                           ("a,b,c,d\n5,a,1,1\n", "--skip 1")]:
         assert message in u.refused(data), data
     assert "already exists" in u.refused("id,zip\n5,a\n", "--existing", "fail")
@@ -184,6 +193,48 @@ def check_existing_tables(u):
               f".import {u.save('bad.csv', '9,a,,' + chr(10) + '8,a,,')} t\nCOMMIT;\n")
     assert "bad.csv, line 2: UNIQUE" in u.run("sql", stdin=script, code=1)
     assert u.query("SELECT id FROM t") == [[8]]
+
+
+def check_inferred_types(u):
+    for values, expected in (("1.10 2.50 3", "REAL 1.1 2.5 3.0"), ("1.0 2.25 Inf", "REAL 1.0 2.25 Inf"),
+                             ("1.1 1.10", "TEXT '1.1' '1.10'"), ("1.10 1.9", "TEXT '1.10' '1.9'"),
+                             ("1 1.0", "TEXT '1' '1.0'"), ('"1.5" "2"', "TEXT '1.5' '2'"), ("+1 -1", "TEXT '+1' '-1'")):
+        assert " ".join(u.load("\n".join(["a", *values.split()]))).replace("9.0e+999", "Inf") == "a " + expected
+        assert ("stored as TEXT" in u.output) == ("TEXT" in expected), u.output
+    assert u.load('a\n1.1\n"1.10"\n', "--decimal", ".") == ["a REAL", "1.1", "1.1"]
+    assert u.load('"a","b"\n"1.5",""\n"","2"\n') == ["a REAL,b INTEGER", "1.5,NULL", "NULL,2"]
+    u.run("import", u.save("t.csv", 'a,b\n"","3"\n"4",""\n'))
+    assert u.table()[3:] == ["NULL,3", "4.0,NULL"]
+
+
+def check_round_trips(u):
+    texts = ["'%s'" % text.replace("'", "''") for text in (
+        "+49 30", "'+49 30", "''=1", "'", "'tis", "@ada", "-", "-5", "'-5", "\t", " ", "", "NULL", "007", "1.10", "1,5",
+        "Inf", "x'00'", 'a"b', "a|b", "a;b", "a\r\nb", "\uff1d1")]
+    numbers = ["2.0", "1.234", "-0.1", "0.30000000000000004", "1e300", "-9e999"]
+
+    def copy(definition, rows, *options, is_new=False, header=("--header",), raw=()):
+        u.execute("DROP TABLE IF EXISTS t", f"CREATE TABLE t({definition})",
+                  "INSERT INTO t VALUES " + ",".join(f"({row})" for row in rows))
+        before = u.table()
+        u.save("t.csv", u.run("sql", "--csv", *header, *raw, "SELECT * FROM t"))
+        u.execute("DROP TABLE t" if is_new else "DELETE FROM t")
+        u.run("import", "t.csv", *options, *raw)
+        assert u.table() == before, (definition, u.read("t.csv"), u.table())
+
+    for is_new in False, True:
+        copy('"=a" TEXT', ["NULL", *texts, "x'00ff'", "x''", "NULL"], is_new=is_new)
+        copy("a TEXT, b TEXT", ["NULL, NULL", "'', ''", "' ', NULL", "'1.10', '12'"], is_new=is_new)
+        copy("a REAL, b INTEGER", [f"{n}, -9223372036854775808" for n in numbers] + ["NULL, NULL"], is_new=is_new)
+    copy("a", [*texts, *numbers, "2", "9007199254740993", "NULL", "x'41'"])
+    copy("a INTEGER, b TEXT", ["NULL, NULL", "1, '=1'", "'', ''"], "--no-header", header=())
+    copy("a TEXT", texts, "--separator", ",", raw=["--raw"])
+
+
+def test_csv_keeps_every_value():
+    with Cluster(1) as c:
+        check_inferred_types(User(c))
+        check_round_trips(User(c))
 
 
 def test_csv_files():

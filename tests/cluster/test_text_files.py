@@ -112,7 +112,7 @@ def test_sql_guards_formulas_in_csv():
             assert {row[1] for row in found[1:]} == {"-1"}
             return [row[0] for row in found]
 
-        assert names() == ["'=name", *("'" + f for f in formulas), *others, "'=\ufffd"]
+        assert names() == ["'=name", *("'" + f for f in formulas), *others, "x'3dff'"]
         assert names("--raw") == ["=name", *formulas, *others, "=\ufffd"]
 
 

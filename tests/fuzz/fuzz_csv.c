@@ -30,7 +30,7 @@ static void check_values(struct csv_file *f)
             if (!c->is_loaded)
                 continue;
             HF_ASSERT(hf_sql_arg_next(&in, &name, &value));
-            HF_ASSERT(f->targets || value.type == HF_SQL_NULL || value.type == c->type ||
+            HF_ASSERT(f->targets || value.type == HF_SQL_NULL || value.type == HF_SQL_BLOB || value.type == c->type ||
                       (value.type == HF_SQL_INTEGER && c->type == HF_SQL_FLOAT));
         }
         HF_ASSERT(hf_reader_done(&in));
@@ -41,11 +41,12 @@ static void check_values(struct csv_file *f)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static char id[] = "id", name[] = "name", price[] = "price", total[] = "total";
+    static char id[] = "id", name[] = "name", price[] = "price", total[] = "total", any[] = "any";
     static const struct csv_target targets[] = {{id, CSV_INTEGER, false, false},
                                                 {name, CSV_TEXT, true, false},
                                                 {price, CSV_REAL, false, false},
-                                                {total, CSV_NUMERIC, false, true}};
+                                                {total, CSV_NUMERIC, false, true},
+                                                {any, CSV_ANY, false, false}};
     enum csv_found found = CSV_ERROR;
     struct csv_file *f;
 

@@ -68,7 +68,7 @@ static bool is_format(const struct import_operand *o, const char *format)
 static bool has_csv_options(const struct csv_options *o)
 {
     return o->separator || o->decimal || o->has_skip || o->has_header || o->lacks_header || o->lacks_quotes ||
-           o->is_text || o->fills || o->omits_unknown;
+           o->is_text || o->is_raw || o->fills || o->omits_empty || o->omits_unknown;
 }
 
 static bool has_any_extension(const char *name, const char *const *extensions)

@@ -29,6 +29,37 @@ struct hf_slice csv_unquote(const struct csv_field *field, struct hf_buf *room)
     return hf_buf_slice(room);
 }
 
+/* Counters are stored as text, and stay numbers in a spreadsheet. */
+static bool is_negative_number(struct hf_slice text)
+{
+    size_t n_digits = 0, n_points = 0;
+
+    for (size_t i = 1; i < text.len; i++) {
+        n_digits += text.ptr[i] >= '0' && text.ptr[i] <= '9';
+        n_points += text.ptr[i] == '.';
+    }
+    return text.ptr[0] == '-' && n_digits != 0 && n_points <= 1 && 1 + n_digits + n_points == text.len;
+}
+
+/* Spreadsheets ignore the quotes of CSV, may skip white space, and in East Asian locales take the full-width signs. */
+bool csv_needs_guard(struct hf_slice text)
+{
+    static const char *const signs[] = {"=",           "+", "-", "@", "\xef\xbc\x9d", "\xef\xbc\x8b", "\xef\xbc\x8d",
+                                        "\xef\xbc\xa0"};
+    size_t at = 0;
+
+    while (text.len != 0 && text.ptr[0] == '\'')
+        text = hf_slice(text.ptr + 1, text.len - 1);
+    if (text.len == 0 || is_negative_number(text))
+        return false;
+    while (at < text.len && text.ptr[at] <= ' ')
+        at++;
+    for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++)
+        if (text.len - at >= strlen(signs[i]) && memcmp(text.ptr + at, signs[i], strlen(signs[i])) == 0)
+            return true;
+    return text.ptr[0] == '\t' || text.ptr[0] == '\r';
+}
+
 static bool ends_field(const struct csv_reader *r, size_t at)
 {
     return at == r->text.len || r->text.ptr[at] == r->separator || r->text.ptr[at] == '\n' || r->text.ptr[at] == '\r';
@@ -58,6 +89,10 @@ static const char *read_quoted(struct csv_reader *r, size_t open, struct csv_fie
         return "text follows the closing quote of a field; double the quotes inside it, or use --no-quotes or "
                "--separator";
     *field = (struct csv_field){hf_slice(p + open + 1, at - open - 1), true};
+    if (!r->is_raw && p[open + 1] == '\'' && csv_needs_guard(field->text)) {
+        field->text = hf_slice(field->text.ptr + 1, field->text.len - 1);
+        r->guard_line = r->guard_line != 0 ? r->guard_line : r->line;
+    }
     r->at = skip_spaces(r, at + 1);
     r->next_line += n_breaks;
     return NULL;
@@ -128,7 +163,7 @@ enum csv_found csv_next(struct csv_reader *r)
         end_line(r);
         if (r->error)
             return CSV_ERROR;
-        if (r->n_filled != 0 || (r->n == 1 && r->fields[0].is_quoted))
+        if (r->n_filled != 0 || r->n == r->n_empty || (r->n == 1 && r->fields[0].is_quoted))
             return CSV_ROW;
     }
     return CSV_END;

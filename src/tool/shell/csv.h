@@ -5,7 +5,8 @@
  *   csv_values.c   recognizes numbers, determines the types of the columns, and converts the fields
  *
  * A text is read twice: csv_open and csv_check_row validate all of it, and after csv_choose_types, csv_next_values
- * returns its rows. Where two readings are plausible, the error names the line and the option that selects one. */
+ * returns its rows. The values that print.c writes come back unchanged. Where two readings are plausible, the error
+ * names the line and the option that selects one. */
 #ifndef HF_SHELL_CSV_H
 #define HF_SHELL_CSV_H
 
@@ -25,8 +26,11 @@ struct csv_reader {
     struct hf_slice text;
     uint8_t separator;
     bool has_quotes;
-    size_t at;          /* of the next row, */
-    uint64_t next_line; /* and its line */
+    bool is_raw;         /* see csv_options */
+    uint32_t n_empty;    /* an empty row with this many fields is returned too; 0 = none is */
+    uint64_t guard_line; /* of the first field whose apostrophe was removed; 0 = none */
+    size_t at;           /* of the next row, */
+    uint64_t next_line;  /* and its line */
     /* The current row. */
     size_t start;
     uint64_t line;
@@ -44,6 +48,11 @@ enum csv_found csv_next(struct csv_reader *r);
 struct hf_slice csv_trim(struct hf_slice text);
 /* Returns the value of a field, which may be in `room`. */
 struct hf_slice csv_unquote(const struct csv_field *field, struct hf_buf *room);
+/* Whether a spreadsheet would run the text after any leading apostrophes. Such a text is written in quotes with one
+ * more apostrophe, which the reader removes. */
+bool csv_needs_guard(struct hf_slice text);
+/* Whether the text would be read as a number unless it is quoted. */
+bool csv_is_number(struct hf_slice text);
 
 /* ---- files ----------------------------------------------------------------------------------------------- */
 
@@ -54,6 +63,8 @@ struct csv_options {
     uint64_t skip;            /* lines */
     bool has_skip, has_header, lacks_header, lacks_quotes;
     bool is_text;       /* no field is converted to a number */
+    bool is_raw;        /* apostrophes before formulas and x'00ff' are ordinary text */
+    bool omits_empty;   /* rows without a value */
     bool fills;         /* short rows are completed with empty fields */
     bool omits_unknown; /* columns that an existing table lacks */
     bool assumes_data;  /* for an existing table, a first row of other texts than its column names is data */
@@ -62,7 +73,7 @@ struct csv_options {
 /* A column of an existing table. */
 struct csv_target {
     char *name;
-    enum { CSV_TEXT, CSV_INTEGER, CSV_REAL, CSV_NUMERIC } affinity;
+    enum { CSV_TEXT, CSV_INTEGER, CSV_REAL, CSV_NUMERIC, CSV_ANY } affinity;
     bool is_required, is_generated;
 };
 
@@ -81,11 +92,14 @@ struct csv_column {
     enum hf_sql_type type; /* a column of numbers in an existing table may also receive texts */
     /* private; arrays are indexed by the decimal mark: point, comma */
     uint64_t n_values, n_numbers; /* the latter includes amounts with a unit */
-    struct csv_example first, word, code, inexact;
+    struct csv_example first, word, code, inexact, quoted;
     struct csv_example only[2];   /* a number only with this mark */
     struct csv_example either[2]; /* the mark is decimal or separates thousands */
+    struct csv_example uneven[2]; /* from here on, two values may differ only in their final zeros */
+    uint64_t lengths[2];          /* a bit for each number of decimals that occurs, */
+    uint64_t shorter[2];          /* and for each that results from dropping final zeros */
     bool has_mark[2];             /* a value of `only` contains it */
-    bool is_real[2], is_grouped;
+    bool is_real[2], is_grouped, quotes_numbers;
     unsigned mark;
 };
 
@@ -106,6 +120,8 @@ struct csv_file {
     uint64_t data_line;
     size_t data_at;
     uint32_t n_required; /* fields; a row may lack the unnamed ones at its end */
+    uint64_t empty_line; /* of the first row without a value */
+    bool quotes_texts;   /* some fields lack quotes, so quotes around a number make it a text */
     bool is_spaced;      /* a space follows each separator */
     struct hf_buf room;
 };

@@ -13,12 +13,15 @@
 const char csv_import_options_help[] =
     "      --separator CHARACTER   such as ';' or tab (default: the one that fits the rows)\n"
     "      --encoding NAME         such as windows-1250, utf-16 or shift_jis (default: UTF-8)\n"
-    "      --skip N                omit the first N lines (default: a title above the header)\n"
-    "      --header                the first row has the names of the columns\n"
+    "      --skip N                omit the first N lines, such as a title\n"
+    "      --header                the first row has the names of the columns, and repeated names are numbered\n"
     "      --no-header             the first row is data\n"
-    "      --decimal MARK          the decimal mark, '.' or ','; the other one separates thousands\n"
+    "      --decimal MARK          the decimal mark, '.' or ','; the other one separates thousands. Quotes and\n"
+    "                              final zeros then do not make a number a text\n"
     "      --text                  do not convert numbers; the columns of a new table get the type TEXT\n"
     "      --fill                  complete short rows with empty fields\n"
+    "      --raw                   keep the apostrophe before a formula, and read x'00ff' as text\n"
+    "      --omit-empty            omit rows without a value, instead of loading them as NULLs\n"
     "      --omit-unknown          omit the columns that an existing table lacks\n"
     "      --no-quotes             quotes are data, and do not enclose fields\n";
 
@@ -78,12 +81,11 @@ bool csv_has_extension(const char *name, const char *extension)
 
 /* ---- the table ------------------------------------------------------------------------------------------- */
 
-/* The affinities are in the order of struct csv_target, by the rules of https://sqlite.org/datatype3.html. A column
- * without one receives texts. */
+/* The affinities are in the order of struct csv_target, by the rules of https://sqlite.org/datatype3.html. */
 static const char describe_sql[] =
     "SELECT c.name, CASE WHEN c.type LIKE '%INT%' THEN 1"
-    "  WHEN c.type LIKE '%CHAR%' OR c.type LIKE '%CLOB%' OR c.type LIKE '%TEXT%' OR c.type LIKE '%BLOB%'"
-    "   OR c.type = '' OR (c.type LIKE 'ANY' AND t.strict) THEN 0"
+    "  WHEN c.type LIKE '%CHAR%' OR c.type LIKE '%CLOB%' OR c.type LIKE '%TEXT%' THEN 0"
+    "  WHEN c.type LIKE '%BLOB%' OR c.type = '' OR (c.type LIKE 'ANY' AND t.strict) THEN 4"
     "  WHEN c.type LIKE '%REAL%' OR c.type LIKE '%FLOA%' OR c.type LIKE '%DOUB%' THEN 2 ELSE 3 END,"
     " c.\"notnull\", c.hidden <> 0, c.pk <> 0 OR EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE \"unique\"),"
     " EXISTS (SELECT 1 FROM pragma_foreign_key_list(?1) WHERE \"table\" = ?1 COLLATE NOCASE), t.type = 'view'"

@@ -30,7 +30,8 @@ struct csv_import {
         {"--skip", .number = &(c)->options.skip, .high = UINT32_MAX, .flag = &(c)->options.has_skip},                  \
         {"--header", .flag = &(c)->options.has_header}, {"--no-header", .flag = &(c)->options.lacks_header},           \
         {"--no-quotes", .flag = &(c)->options.lacks_quotes}, {"--omit-unknown", .flag = &(c)->options.omits_unknown},  \
-        {"--text", .flag = &(c)->options.is_text},                                                                     \
+        {"--text", .flag = &(c)->options.is_text}, {"--raw", .flag = &(c)->options.is_raw},                            \
+        {"--omit-empty", .flag = &(c)->options.omits_empty},                                                           \
     {                                                                                                                  \
         "--fill", .flag = &(c)->options.fills                                                                          \
     }

@@ -165,6 +165,7 @@ static struct row describe_row(struct csv_file *f)
         const struct csv_field *field = &r->fields[i];
         struct hf_slice text = csv_trim(csv_unquote(field, &f->room));
 
+        f->quotes_texts |= !field->is_quoted && text.len != 0 && !f->options.decimal;
         if (i != 0)
             row.is_spaced &= field->is_quoted ? field->text.ptr[-2] == ' ' : field->text.len && *field->text.ptr == ' ';
         if (text.len != 0 && i < COMPARED_COLUMNS)
@@ -226,21 +227,7 @@ static enum verdict judge_title(const struct sample *s, uint32_t first, uint32_t
     return i == first + 1 || header->numbers == 0 ? UNCLEAR : NO_TITLE;
 }
 
-/* Whether at least half of the rows below `i` are wider than those from `first` to before `i`. Otherwise `i` may be a
- * row of data with an additional value. */
-static bool stays_wider(const struct sample *s, uint32_t first, uint32_t i)
-{
-    uint32_t n = 0, n_used = 0, n_wider = 0;
-
-    for (const struct row *row = s->rows + first; row < s->rows + i; row++) {
-        n = !row->is_comment && row->n > n ? row->n : n;
-        n_used = !row->is_comment && row->n_used > n_used ? row->n_used : n_used;
-    }
-    for (uint32_t k = i + 1; k < s->n; k++)
-        n_wider += s->rows[k].n > n || s->rows[k].n_used > n_used;
-    return n == 0 || (n_wider != 0 && 2 * n_wider >= s->n - i - 1);
-}
-
+/* A title is omitted only on request, because it may be data. */
 static bool refuse_title(struct csv_file *f, const struct row *first, const struct row *other)
 {
     return csv_fail(f, first->line,
@@ -249,20 +236,17 @@ static bool refuse_title(struct csv_file *f, const struct row *first, const stru
                     other->line, first->line - 1, other->line - 1);
 }
 
-static bool skip_title(struct csv_file *f, const struct sample *s, uint32_t *first)
+static bool check_title(struct csv_file *f, const struct sample *s)
 {
-    uint32_t unclear = 0;
+    uint32_t first = 0, other = 0;
 
     for (uint32_t i = 1; i < s->n && i <= TITLE_ROWS_MAX; i++) {
-        enum verdict verdict = judge_title(s, *first, i);
+        enum verdict verdict = judge_title(s, first, i);
 
-        if (verdict == TITLE && !stays_wider(s, *first, i))
-            verdict = UNCLEAR;
-        if (verdict == TITLE)
-            *first = i;
-        unclear = verdict == TITLE ? 0 : verdict == UNCLEAR && unclear == 0 ? i : unclear;
+        first = verdict == TITLE ? i : first;
+        other = verdict == TITLE || (verdict == UNCLEAR && other == 0) ? i : other;
     }
-    return unclear == 0 || refuse_title(f, &s->rows[*first], &s->rows[unclear]);
+    return other == 0 || refuse_title(f, s->rows, &s->rows[other]);
 }
 
 /* The first row that has only names of the table's columns, and more fields than any above it. */
@@ -282,17 +266,17 @@ static bool find_known_header(const struct csv_file *f, const struct sample *s, 
     return false;
 }
 
-static bool find_header(struct csv_file *f, const struct sample *s, uint32_t *first, bool *has_header)
+static bool find_header(struct csv_file *f, const struct sample *s, bool *has_header)
 {
     const struct csv_options *o = &f->options;
-    const struct row *row;
+    const struct row *row = s->rows;
+    uint32_t known = 0;
 
     *has_header = !o->lacks_header;
-    if (o->lacks_header || (f->targets && find_known_header(f, s, first)))
-        return true;
-    if (!o->has_skip && !skip_title(f, s, first))
+    if (o->lacks_header || (f->targets && find_known_header(f, s, &known)))
+        return known == 0 || refuse_title(f, row, &s->rows[known]);
+    if (!o->has_skip && !check_title(f, s))
         return false;
-    row = &s->rows[*first];
     if (o->has_header || (row->numbers == 0 && (!f->targets || row->n_known != 0)))
         return true;
     if (!f->targets)
@@ -300,7 +284,7 @@ static bool find_header(struct csv_file *f, const struct sample *s, uint32_t *fi
                         "the first row contains a number, so it may be data; specify --header or "
                         "--no-header");
     *has_header = false;
-    if (o->has_skip || (row->numbers != 0 && *first == 0) || (o->assumes_data && *first == 0 && !has_contrast(s, 0)))
+    if (o->has_skip || row->numbers != 0 || (o->assumes_data && !has_contrast(s, 0)))
         return true;
     return csv_fail(f, row->line,
                     "this row may be a header, but it names no column of the table; to fill the columns by position, "
@@ -318,8 +302,9 @@ static bool is_taken(const struct csv_file *f, uint32_t i, const char *name)
     return false;
 }
 
-/* A name that the file gives only once is never changed. A repeated one gets the number of its column. */
-static void name_columns(struct csv_file *f)
+/* A name that the file gives only once is never changed. With --header, a repeated one gets the number of its column.
+ */
+static bool name_columns(struct csv_file *f)
 {
     const struct csv_field *fields = f->reader.fields;
 
@@ -339,15 +324,17 @@ static void name_columns(struct csv_file *f)
                 hf_free(name);
                 name = longer;
             }
-            if (pass == 1 && c->is_named)
-                csv_note(f, f->header_line, "the name \"%.*s\" is repeated, so column %u is named \"%.100s\"",
-                         CSV_SHOW(given), i + 1, name);
             if (pass == 0 && is_taken(f, i, name))
                 hf_free(name);
             else
                 c->name = name;
+            if (pass == 1 && c->is_named && !f->options.has_header)
+                return csv_fail(f, f->header_line,
+                                "the name \"%.*s\" is repeated; with --header, column %u is named \"%.100s\"",
+                                CSV_SHOW(given), i + 1, c->name);
         }
     }
+    return true;
 }
 
 static bool assign_by_name(struct csv_file *f, const struct row *header)
@@ -377,27 +364,27 @@ static bool define_columns(struct csv_file *f, const struct row *first, bool has
 
     r->at = first->start;
     r->next_line = first->line;
+    r->guard_line = 0;
     (void)csv_next(r);
     f->is_spaced = has_header && first->is_spaced;
     f->header_line = has_header ? first->line : 0;
-    f->data_at = has_header ? r->at : first->start;
-    f->data_line = has_header ? r->next_line : first->line;
-    csv_rewind(f);
+    if (!has_header)
+        begin_rows(f, r->separator); /* rows of NULLs may precede the first one */
+    f->data_at = r->at;
+    f->data_line = r->next_line;
     if (f->targets && !has_header) {
         assign_by_position(f);
         f->n_required = f->width;
         return true;
     }
-    f->width = r->n;
-    f->n_required = r->n_used;
-    name_columns(f);
-    return !f->targets || assign_by_name(f, first);
+    f->width = first->n;
+    f->n_required = first->n_used;
+    return name_columns(f) && (!f->targets || assign_by_name(f, first));
 }
 
 bool csv_open(struct csv_file *f, struct hf_slice text)
 {
     struct sample s = {0};
-    uint32_t first = 0;
     uint8_t separator;
     bool has_header;
 
@@ -405,6 +392,7 @@ bool csv_open(struct csv_file *f, struct hf_slice text)
         text.len--;
     f->reader.text = text;
     f->reader.has_quotes = !f->options.lacks_quotes;
+    f->reader.is_raw = f->options.is_raw;
     f->data_at = hf_has_prefix_str(text, "\xef\xbb\xbf") ? 3 : 0;
     f->data_line = 1;
     separator = take_separator_line(f);
@@ -412,9 +400,8 @@ bool csv_open(struct csv_file *f, struct hf_slice text)
     if (!separator && !find_separator(f, &separator))
         return false;
     begin_rows(f, separator);
-    if (!take_sample(f, &s) || !find_header(f, &s, &first, &has_header))
+    if (!take_sample(f, &s) || !find_header(f, &s, &has_header) || !define_columns(f, s.rows, has_header))
         return false;
-    if (first != 0)
-        csv_note(f, s.rows[first].line, "this is the header, and the lines above it are omitted as a title");
-    return define_columns(f, &s.rows[first], has_header);
+    f->reader.n_empty = f->options.omits_empty ? 0 : f->width;
+    return true;
 }

@@ -1,5 +1,6 @@
 /* csv_values.c: recognizes numbers, determines the types of the columns, and converts the fields. A column of a new
- * table is numeric only if every value is a number that loses nothing but its formatting. See csv.h. */
+ * table is numeric only if every value is a number that loses nothing but a format that all
+ * share. See csv.h. */
 #include "shell/csv.h"
 
 #include "base/util.h"
@@ -22,6 +23,7 @@ static const char marks[] = ".,";
 struct number {
     char text[NUMBER_BYTES_MAX + 1]; /* in the syntax of C */
     size_t len, n_digits;            /* the latter excludes the exponent */
+    size_t n_decimals, n_zeros;      /* the latter are at the end of the former */
     int64_t integer;
     bool is_real, has_mark, is_grouped, has_plus;
     bool is_code; /* it has a leading zero, or is too long for an integer */
@@ -76,7 +78,7 @@ static bool parse_number(struct hf_slice rest, unsigned mark, struct number *n)
 {
     size_t first, count;
 
-    n->len = 0;
+    n->len = n->n_decimals = n->n_zeros = 0;
     n->is_grouped = false;
     if (rest.len > NUMBER_BYTES_MAX)
         return false;
@@ -84,6 +86,11 @@ static bool parse_number(struct hf_slice rest, unsigned mark, struct number *n)
     if (!n->has_plus && take(&rest, "-"))
         n->text[n->len++] = '-';
     first = n->len;
+    if (hf_slice_eq(rest, hf_slice_str("Inf"))) { /* as SQLite prints it */
+        *n = (struct number){.is_real = true};
+        strcpy(n->text, first != 0 ? "-Inf" : "Inf");
+        return true;
+    }
     count = take_digits(&rest, n);
     n->is_code = count > 1 && n->text[first] == '0';
     for (; count >= 1 && count <= 3 && n->text[first] != '0' && take_group_mark(&rest, mark); n->is_grouped = true)
@@ -92,7 +99,9 @@ static bool parse_number(struct hf_slice rest, unsigned mark, struct number *n)
     n->is_real = n->has_mark = take(&rest, mark == POINT ? "." : ",");
     if (n->has_mark) {
         n->text[n->len++] = '.';
-        count = take_digits(&rest, n);
+        n->n_decimals = count = take_digits(&rest, n);
+        while (n->text[n->len - 1 - n->n_zeros] == '0')
+            n->n_zeros++;
     }
     n->n_digits = n->len - first - n->has_mark;
     if (count == 0 || !take_exponent(&rest, n) || rest.len != 0)
@@ -102,6 +111,13 @@ static bool parse_number(struct hf_slice rest, unsigned mark, struct number *n)
     if (!n->is_real && strcmp(n->text, "-0") != 0)
         n->is_code = !hf_parse_int64(hf_slice(n->text, n->len), &n->integer);
     return true;
+}
+
+bool csv_is_number(struct hf_slice text)
+{
+    struct number n;
+
+    return parse_number(text, POINT, &n) || parse_number(text, COMMA, &n);
 }
 
 static size_t copy_significant_digits(const char *text, char *out)
@@ -141,7 +157,6 @@ static bool is_amount(struct hf_slice text)
     static const char *const signs[] = {"$", "%", "\xe2\x82\xac", "\xc2\xa3", "\xc2\xa5"}; /* euro, pound, yen */
     const uint8_t *space = memrchr(text.ptr, ' ', text.len);
     struct hf_slice rest = text;
-    struct number n;
 
     for (size_t i = 0; i < sizeof signs / sizeof signs[0] && rest.len == text.len; i++) {
         size_t len = strlen(signs[i]);
@@ -151,7 +166,7 @@ static bool is_amount(struct hf_slice text)
     }
     if (rest.len == text.len && space && (size_t)(text.ptr + text.len - space) <= 1 + UNIT_BYTES_MAX)
         rest.len = (size_t)(space - text.ptr);
-    return rest.len != text.len && (parse_number(csv_trim(rest), POINT, &n) || parse_number(csv_trim(rest), COMMA, &n));
+    return rest.len != text.len && csv_is_number(csv_trim(rest));
 }
 
 /* ---- the first pass -------------------------------------------------------------------------------------- */
@@ -162,6 +177,8 @@ static enum csv_found next_row(struct csv_file *f)
     enum csv_found found = csv_next(&f->reader);
     const char *model = f->header_line ? "header" : f->targets ? "table" : "first row";
 
+    while (found == CSV_ROW && r->line <= f->options.skip) /* an empty row */
+        found = csv_next(&f->reader);
     if (found == CSV_ERROR)
         csv_fail(f, r->line, "%s", r->error);
     if (found != CSV_ROW)
@@ -185,6 +202,32 @@ static void remember(struct csv_example *example, struct csv_example value)
         *example = value;
 }
 
+/* Whether the table prescribes the type of the values. */
+static bool is_typed(const struct csv_column *c)
+{
+    return c->target && c->target->affinity != CSV_ANY;
+}
+
+/* 1.10 and 2.50 remain distinct as numbers, but 1.10 and 1.1 do not. A column without a type can store 1 and 1.0. */
+static void check_zeros(struct csv_column *c, unsigned mark, const struct number *n, struct csv_example value)
+{
+    if (n->n_decimals >= 64 || strpbrk(n->text, "eI") || (c->target && n->n_decimals == 0))
+        return;
+    c->lengths[mark] |= UINT64_C(1) << n->n_decimals;
+    c->shorter[mark] |= ((UINT64_C(1) << n->n_zeros) - 1) << (n->n_decimals - n->n_zeros);
+    if ((c->lengths[mark] & c->shorter[mark]) != 0)
+        remember(&c->uneven[mark], value);
+}
+
+/* Quotes mean nothing if the field needs them, or if a numeric column has them around its numbers. */
+static bool is_quoted_text(const struct csv_file *f, const struct csv_column *c, const struct csv_field *field)
+{
+    if (!f->quotes_texts || !field->is_quoted)
+        return false;
+    return is_typed(c) ? csv_trim(field->text).len == 0 && !c->quotes_numbers
+                       : c->target || !memchr(field->text.ptr, f->reader.separator, field->text.len);
+}
+
 static void check_number(struct csv_column *c, struct csv_example value)
 {
     struct number by[2];
@@ -198,10 +241,13 @@ static void check_number(struct csv_column *c, struct csv_example value)
         return;
     }
     c->n_numbers++;
-    if (n->is_code || (n->has_plus && !n->is_real && !c->target)) /* the latter may be a telephone number */
+    if (n->is_code || (n->has_plus && !n->is_real && !is_typed(c))) /* the latter may be a telephone number */
         remember(&c->code, value);
-    else if ((!c->target || !n->is_real) && !fits_double(n))
-        remember(&c->inexact, value);
+    else if (!fits_double(n))
+        remember(c->target && n->is_real ? &c->code : &c->inexact, value);
+    for (unsigned m = POINT; m <= COMMA; m++)
+        if (is_number[m])
+            check_zeros(c, m, &by[m], value);
     if (!is_number[!mark])
         remember(&c->only[mark], value);
     else if (n->has_mark)
@@ -226,15 +272,20 @@ enum csv_found csv_check_row(struct csv_file *f)
     if (found != CSV_ROW)
         return found;
     f->n_rows++;
-    for (uint32_t i = 0; i < r->n_used; i++) {
+    f->empty_line = f->empty_line == 0 && r->n_filled == 0 ? r->line : f->empty_line;
+    for (uint32_t i = 0; i < r->n && i < f->width; i++) {
         struct csv_example value = {r->line, csv_trim(r->fields[i].text)};
         struct csv_column *c = &f->columns[i];
+        bool is_quoted = is_quoted_text(f, c, &r->fields[i]) && (value.text.len == 0 || csv_is_number(value.text));
 
+        c->quotes_numbers = c->quotes_numbers || (r->fields[i].is_quoted && csv_is_number(value.text));
+        if (is_quoted)
+            remember(&c->quoted, value);
         if (value.text.len == 0)
             continue;
         c->n_values++;
         remember(&c->first, value);
-        if (may_be_numeric(f, c))
+        if (may_be_numeric(f, c) && !is_quoted)
             check_number(c, value);
     }
     return CSV_ROW;
@@ -250,7 +301,8 @@ static bool shows_mark(const struct csv_file *f, const struct csv_column *c, uns
 {
     if (c->only[mark].line == 0 || c->only[!mark].line != 0)
         return false;
-    return c->target || (c->has_mark[mark] && c->word.line == 0 && (mark == POINT || f->reader.separator != ','));
+    return is_typed(c) ||
+           (c->has_mark[mark] && (c->target || c->word.line == 0) && (mark == POINT || f->reader.separator != ','));
 }
 
 /* Whether 1.234 or 1,234 has decimals, by the numbers in the other columns or else by the separator. */
@@ -267,7 +319,7 @@ static bool is_decimal_mark(const struct csv_file *f, unsigned mark)
 static bool keep_text(struct csv_file *f, struct csv_column *c, struct csv_example value, const char *cause)
 {
     c->type = HF_SQL_TEXT;
-    csv_note(f, value.line, VALUE_OF "%s, so the column has the type TEXT", NAME(c, value), cause);
+    csv_note(f, value.line, VALUE_OF "%s, so all its values are stored as TEXT", NAME(c, value), cause);
     return true;
 }
 
@@ -279,11 +331,11 @@ static bool choose_mark(struct csv_file *f, struct csv_column *c)
 
     if (f->options.decimal) {
         c->mark = f->options.decimal == ',' ? COMMA : POINT;
-        return c->target || c->only[!c->mark].line == 0 ||
+        return is_typed(c) || c->only[!c->mark].line == 0 ||
                keep_text(f, c, c->only[!c->mark], "does not have the mark of --decimal");
     }
     c->mark = c->only[later].line != 0 ? later : unclear;
-    if (c->only[!later].line != 0 && c->target)
+    if (c->only[!later].line != 0 && is_typed(c))
         return csv_fail(f, c->only[later].line,
                         VALUE_OF "has another decimal mark than line %" PRIu64 "; specify --decimal or --text",
                         NAME(c, c->only[later]), c->only[!later].line);
@@ -298,24 +350,30 @@ static bool choose_mark(struct csv_file *f, struct csv_column *c)
                         "the '%c' of " VALUE_OF "may be a decimal mark or separate thousands; specify --decimal . or "
                         "--decimal , or --text",
                         marks[unclear], NAME(c, c->either[unclear]));
-    if (c->is_grouped && !c->target && c->either[unclear].line == 0) /* 123 456 789 may be a telephone number */
-        c->type = HF_SQL_TEXT;
+    if (c->is_grouped && !is_typed(c) && c->either[unclear].line == 0) /* 123 456 789 may be a telephone number */
+        return keep_text(f, c, c->first, "is a number only with --decimal");
     return true;
 }
 
-static bool choose_new_type(struct csv_file *f, struct csv_column *c)
+/* An existing column without a type can receive both numbers and texts. */
+static bool infer_type(struct csv_file *f, struct csv_column *c)
 {
-    if (c->word.line != 0 && 2 * c->n_numbers >= c->n_values && c->code.line == 0)
-        return keep_text(f, c, c->word, "is not a number");
-    if (c->word.line != 0 || c->code.line != 0)
-        return true;
+    if (!c->target && c->word.line != 0)
+        return 2 * c->n_numbers < c->n_values || keep_text(f, c, c->word, "is not a number");
+    if (!c->target && c->quoted.line != 0)
+        return keep_text(f, c, c->quoted, "is quoted, which only --decimal ignores");
+    if (c->code.line != 0)
+        return keep_text(f, c, c->code, "would lose digits or its sign as a number");
     c->type = HF_SQL_INTEGER;
     if (!choose_mark(f, c))
         return false;
     if (c->type == HF_SQL_TEXT || !c->is_real[c->mark])
         return true;
     c->type = HF_SQL_FLOAT;
-    return c->inexact.line == 0 || keep_text(f, c, c->inexact, "cannot be stored exactly as REAL");
+    if (c->uneven[c->mark].line != 0 && !f->options.decimal)
+        return keep_text(f, c, c->uneven[c->mark],
+                         "differs from an earlier value in its final zeros, which only --decimal ignores");
+    return c->target || c->inexact.line == 0 || keep_text(f, c, c->inexact, "cannot be stored exactly as REAL");
 }
 
 static bool check_existing_type(struct csv_file *f, struct csv_column *c)
@@ -327,6 +385,8 @@ static bool check_existing_type(struct csv_file *f, struct csv_column *c)
                         VALUE_OF "would lose digits as a number; give the column the type TEXT, or accept the loss "
                                  "with --text",
                         NAME(c, changed));
+    if (!c->quotes_numbers)
+        remember(&c->word, c->quoted);
     if (c->word.line != 0 && c->target->affinity != CSV_NUMERIC)
         csv_note(f, c->word.line, VALUE_OF "is not a number", NAME(c, c->word));
     c->type = HF_SQL_FLOAT;
@@ -337,6 +397,11 @@ bool csv_choose_types(struct csv_file *f)
 {
     bool has_column = false;
 
+    if (f->reader.guard_line != 0)
+        csv_note(f, f->reader.guard_line,
+                 "the apostrophe that protects a formula is not part of the text; --raw keeps it");
+    if (f->empty_line != 0)
+        csv_note(f, f->empty_line, "this row has no value; --omit-empty omits such rows");
     for (struct csv_column *c = f->columns; c < f->columns + f->width; c++) {
         if (f->targets && !c->target && c->n_values != 0 && !f->options.omits_unknown)
             return csv_fail(f, c->first.line,
@@ -346,7 +411,7 @@ bool csv_choose_types(struct csv_file *f)
         c->type = HF_SQL_TEXT;
         has_column |= c->is_loaded;
         if (c->is_loaded && may_be_numeric(f, c) && c->n_values != 0 &&
-            !(c->target ? check_existing_type(f, c) : choose_new_type(f, c)))
+            !(is_typed(c) ? check_existing_type(f, c) : infer_type(f, c)))
             return false;
     }
     return has_column || csv_fail(f, f->header_line ? f->header_line : f->data_line, "no column can be loaded");
@@ -354,15 +419,27 @@ bool csv_choose_types(struct csv_file *f)
 
 /* ---- the second pass ------------------------------------------------------------------------------------- */
 
+/* x'00ff' without quotes. The bytes are in f->room. */
+static bool parse_blob(struct csv_file *f, struct hf_slice text)
+{
+    f->room.len = 0;
+    return !f->options.is_raw && take(&text, "x'") && text.len % 2 == 1 && text.ptr[text.len - 1] == '\'' &&
+           hf_parse_hex(hf_slice(text.ptr, text.len - 1), hf_buf_append(&f->room, text.len / 2));
+}
+
 /* An empty field is NULL, unless it is quoted or its column does not allow NULL. */
 static struct hf_sql_value convert(struct csv_file *f, const struct csv_column *c, const struct csv_field *field)
 {
-    bool is_text = c->target ? c->target->affinity == CSV_TEXT : c->type == HF_SQL_TEXT;
+    bool is_text = c->target ? c->target->affinity == CSV_TEXT || !is_typed(c) : c->type == HF_SQL_TEXT;
     struct hf_slice text = csv_unquote(field, &f->room);
     struct number n;
 
     if (f->is_spaced && c != f->columns && !field->is_quoted && text.len != 0 && *text.ptr == ' ')
         text = hf_slice(text.ptr + 1, text.len - 1);
+    if (!field->is_quoted && parse_blob(f, text))
+        return (struct hf_sql_value){.type = HF_SQL_BLOB, .bytes = hf_buf_slice(&f->room)};
+    if (is_quoted_text(f, c, field))
+        return (struct hf_sql_value){.type = HF_SQL_TEXT, .bytes = text};
     if (is_text ? text.len == 0 && !field->is_quoted && !(c->target && c->target->is_required)
                 : csv_trim(text).len == 0)
         return (struct hf_sql_value){.type = HF_SQL_NULL};

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "base/util.h"
+#include "shell/csv.h"
 #include "tool/tools.h"
 
 #include <errno.h>
@@ -69,46 +70,30 @@ static void put_text(struct hf_printer *p, struct hf_slice text, bool is_binary)
             hf_buf_printf(&p->out, text.ptr[i] >= 32 && text.ptr[i] < 127 ? "%c" : "\\x%02x", text.ptr[i]);
 }
 
-/* Counters are stored as text, and stay numbers in a spreadsheet. */
-static bool is_negative_number(struct hf_slice text)
+static void put_blob(struct hf_buf *out, struct hf_slice bytes)
 {
-    size_t n_digits = 0, n_points = 0;
-
-    for (size_t i = 1; i < text.len; i++) {
-        n_digits += text.ptr[i] >= '0' && text.ptr[i] <= '9';
-        n_points += text.ptr[i] == '.';
-    }
-    return text.ptr[0] == '-' && n_digits != 0 && n_points <= 1 && 1 + n_digits + n_points == text.len;
+    hf_buf_put(out, "x'", 2);
+    hf_format_hex((char *)hf_buf_reserve(out, 2 * bytes.len + 1), bytes.ptr, bytes.len);
+    out->len += 2 * bytes.len;
+    hf_buf_put_u8(out, '\'');
 }
 
-/* Spreadsheets ignore the quotes of CSV, may skip white space, and in East Asian locales take the full-width signs. */
-static bool is_formula(struct hf_slice text)
-{
-    static const char *const signs[] = {"=",           "+", "-", "@", "\xef\xbc\x9d", "\xef\xbc\x8b", "\xef\xbc\x8d",
-                                        "\xef\xbc\xa0"};
-    size_t at = 0;
-
-    if (text.len == 0 || is_negative_number(text))
-        return false;
-    while (at < text.len && text.ptr[at] <= ' ')
-        at++;
-    for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++)
-        if (text.len - at >= strlen(signs[i]) && memcmp(text.ptr + at, signs[i], strlen(signs[i])) == 0)
-            return true;
-    return text.ptr[0] == '\t' || text.ptr[0] == '\r';
-}
-
-/* Quotes are where sqlite3 puts them, and around a semicolon, which separates cells in many locales. */
+/* Quotes are where sqlite3 puts them, around the other separators that readers detect, and around a text that looks
+ * like a number. */
 static void put_csv(struct hf_printer *p, const struct hf_show_value *v)
 {
     struct hf_slice text = v->text;
     bool is_binary = v->kind == HF_SHOW_BYTES;
-    bool is_guarded = !p->is_raw && (is_binary || v->kind == HF_SHOW_TEXT) && is_formula(text);
-    bool needs_quotes = text.len == 0 || is_guarded;
+    bool is_text = !p->is_raw && v->kind == HF_SHOW_TEXT, is_guarded = is_text && csv_needs_guard(text);
+    bool needs_quotes = text.len == 0 || is_guarded || (is_text && csv_is_number(text));
 
+    if (is_binary && !p->is_raw) {
+        put_blob(&p->out, text);
+        return;
+    }
     for (size_t i = 0; i < text.len && !needs_quotes; i++)
         needs_quotes = text.ptr[i] <= ' ' || text.ptr[i] >= 127 || text.ptr[i] == (uint8_t)p->separator ||
-                       strchr(p->is_raw ? "\"'," : "\"',;", text.ptr[i]);
+                       strchr(p->is_raw ? "\"'," : "\"',;|", text.ptr[i]);
     if (!needs_quotes) {
         hf_buf_put(&p->out, text.ptr, text.len);
         return;
@@ -126,12 +111,6 @@ static void put_csv(struct hf_printer *p, const struct hf_show_value *v)
         text = hf_slice(text.ptr + n, text.len - n);
     }
     hf_buf_put_u8(&p->out, '"');
-}
-
-static void put_hex(struct hf_buf *out, struct hf_slice bytes)
-{
-    hf_format_hex((char *)hf_buf_reserve(out, 2 * bytes.len + 1), bytes.ptr, bytes.len);
-    out->len += 2 * bytes.len;
 }
 
 static void put_json(struct hf_buf *out, const struct hf_show_value *v)
@@ -226,9 +205,7 @@ static void add_cell(struct hf_buf *cells, const struct hf_show_value *v)
 
     hf_buf_put_u32(cells, 0);
     if (v->kind == HF_SHOW_BYTES) {
-        hf_buf_put(cells, "x'", 2);
-        put_hex(cells, v->text);
-        hf_buf_put_u8(cells, '\'');
+        put_blob(cells, v->text);
         width = 2 * v->text.len + 3;
     } else {
         width = put_cell_text(cells, v->kind == HF_SHOW_NULL ? hf_slice_str("NULL") : v->text);
