@@ -29,7 +29,7 @@ void hf_json_string(struct hf_buf *out, struct hf_slice text, enum hf_json_style
     char escape[HF_JSON_ESCAPE_BYTES];
 
     if (style == HF_JSON_TOOL && hf_utf8_valid_len(text) != text.len) {
-        hf_json_bytes(out, text, HF_JSON_ALWAYS_HEX);
+        hf_json_hex(out, text);
         return;
     }
     hf_buf_put_u8(out, '"');
@@ -56,12 +56,8 @@ void hf_json_member(struct hf_buf *out, const char *name, const char *text, enum
     hf_json_string(out, hf_slice_str(text), style);
 }
 
-void hf_json_bytes(struct hf_buf *out, struct hf_slice bytes, enum hf_json_bytes_form form)
+void hf_json_hex(struct hf_buf *out, struct hf_slice bytes)
 {
-    if (form == HF_JSON_HEX_IF_BINARY) {
-        hf_json_string(out, bytes, HF_JSON_TOOL);
-        return;
-    }
     hf_buf_printf(out, "{\"hex\":\"");
     hf_format_hex((char *)hf_buf_reserve(out, 2 * bytes.len + 1), bytes.ptr, bytes.len);
     out->len += 2 * bytes.len;

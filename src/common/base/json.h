@@ -18,13 +18,8 @@ enum hf_json_style {
 void hf_json_string(struct hf_buf *out, struct hf_slice text, enum hf_json_style style);
 /* Appends "name":"text", after a comma unless `out` ends with an opening brace. */
 void hf_json_member(struct hf_buf *out, const char *name, const char *text, enum hf_json_style style);
-
-/* The form of users' data, such as keys and values, in the output of `holdfast --json`. */
-enum hf_json_bytes_form {
-    HF_JSON_HEX_IF_BINARY, /* a string if the bytes are valid UTF-8, otherwise {"hex":"00ff"} */
-    HF_JSON_ALWAYS_HEX,    /* for a type that is binary by definition, such as an SQL blob */
-};
-void hf_json_bytes(struct hf_buf *out, struct hf_slice bytes, enum hf_json_bytes_form form);
+/* Appends {"hex":"00ff"}, for a type that is binary by definition, such as an SQL blob. */
+void hf_json_hex(struct hf_buf *out, struct hf_slice bytes);
 
 #define HF_JSON_ESCAPE_BYTES 7
 /* For writers without an hf_buf: consumes the first character of a non-empty text and returns its form inside a JSON

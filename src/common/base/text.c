@@ -169,7 +169,7 @@ bool hf_text_stream_is_idle(const struct hf_text_stream *in)
 
 /* ---- a whole text ------------------------------------------------------------------------------------ */
 
-static int decode(struct hf_slice bytes, bool is_binary, struct hf_buf *out, char *why, size_t why_size)
+int hf_text_decode(struct hf_slice bytes, bool is_binary, struct hf_buf *out, char *why, size_t why_size)
 {
     struct hf_text_stream in = {.fd = -1, .source = bytes, .is_binary = is_binary};
     struct hf_buf line = {0};
@@ -185,16 +185,6 @@ static int decode(struct hf_slice bytes, bool is_binary, struct hf_buf *out, cha
         out->len = before;
     *hf_buf_reserve(out, 1) = 0;
     return taken < 0 ? HF_E_INVALID : 0;
-}
-
-int hf_text_decode(struct hf_slice bytes, struct hf_buf *out, char *why, size_t why_size)
-{
-    return decode(bytes, false, out, why, why_size);
-}
-
-int hf_text_decode_binary(struct hf_slice bytes, struct hf_buf *out, char *why, size_t why_size)
-{
-    return decode(bytes, true, out, why, why_size);
 }
 
 static int system_error(char *why, size_t why_size)
@@ -221,7 +211,7 @@ int hf_text_read_fd(int fd, size_t bytes_max, struct hf_buf *out, char *why, siz
         snprintf(why, why_size, "it is longer than %zu bytes", bytes_max);
         rc = HF_E_LIMIT;
     } else {
-        rc = hf_text_decode(hf_buf_slice(&bytes), out, why, why_size);
+        rc = hf_text_decode(hf_buf_slice(&bytes), false, out, why, why_size);
     }
     hf_buf_free(&bytes);
     return rc;

@@ -17,9 +17,8 @@
  * HF_E_LIMIT (more than bytes_max) or a system error such as HF_E_NOENT. */
 HF_MUST_CHECK int hf_text_read(const char *path, size_t bytes_max, struct hf_buf *out, char *why, size_t why_size);
 HF_MUST_CHECK int hf_text_read_fd(int fd, size_t bytes_max, struct hf_buf *out, char *why, size_t why_size);
-HF_MUST_CHECK int hf_text_decode(struct hf_slice bytes, struct hf_buf *out, char *why, size_t why_size);
-/* For a format that has no escapes for binary names: accepts all bytes except zero. */
-HF_MUST_CHECK int hf_text_decode_binary(struct hf_slice bytes, struct hf_buf *out, char *why, size_t why_size);
+/* is_binary accepts all bytes except zero, for a format that has no escapes for binary names. */
+HF_MUST_CHECK int hf_text_decode(struct hf_slice bytes, bool is_binary, struct hf_buf *out, char *why, size_t why_size);
 
 /* Splits such a text into C strings in place. Initialize it with {.rest = (char *)text.data}. */
 struct hf_text_cursor {

@@ -110,7 +110,7 @@ int hf_keys_parse(struct hf_slice content, const char *name, struct hf_keys **ou
 {
     struct hf_buf text = {0};
     char reason[160];
-    int err = hf_text_decode(content, &text, reason, sizeof reason);
+    int err = hf_text_decode(content, false, &text, reason, sizeof reason);
 
     return take_text(err, reason, &text, name, out, why, why_size);
 }

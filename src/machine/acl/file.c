@@ -112,7 +112,7 @@ bool hf_acl_file_read(struct hf_slice text, struct hf_buf *users, struct hf_buf 
     struct hf_buf decoded = {0};
     char why[128];
     /* ACL SAVE writes names and patterns as they are. */
-    bool is_right = hf_text_decode_binary(text, &decoded, why, sizeof why) == 0;
+    bool is_right = hf_text_decode(text, true, &decoded, why, sizeof why) == 0;
     struct hf_text_cursor lines = {.rest = (char *)decoded.data};
     const char *line;
 

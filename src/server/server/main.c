@@ -74,7 +74,7 @@ static bool check_texts(const struct hf_config *c, struct hf_fs *fs, char *why, 
         struct hf_buf bytes = {0}, text = {0};
 
         if (*paths[i] && hf_fs_read_all(fs, paths[i], TEXT_BYTES_MAX, &bytes) == 0 &&
-            (i == 0 ? hf_text_decode_binary : hf_text_decode)(hf_buf_slice(&bytes), &text, reason, sizeof reason) != 0)
+            hf_text_decode(hf_buf_slice(&bytes), paths[i] == c->aclfile, &text, reason, sizeof reason) != 0)
             snprintf(why, why_size, "cannot read %s: %s", paths[i], reason);
         hf_buf_free(&bytes);
         hf_buf_free(&text);

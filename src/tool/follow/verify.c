@@ -97,7 +97,7 @@ static void describe(struct hf_buf *out, const char *mismatch, const struct summ
 static void put_json(struct verify *v, struct hf_slice name, const char *mismatch)
 {
     hf_buf_printf(&v->json, "%s{\"%s\":", v->json.len ? "," : "", v->database == SIDE_LIBRARIES ? "library" : "key");
-    hf_json_bytes(&v->json, name, HF_JSON_HEX_IF_BINARY);
+    hf_json_string(&v->json, name, HF_JSON_TOOL);
     if (v->database != SIDE_LIBRARIES)
         hf_buf_printf(&v->json, ",\"database\":%" PRIu32, v->database);
     hf_buf_printf(&v->json, ",\"kind\":\"%s\"}", mismatch);

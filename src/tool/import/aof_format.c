@@ -127,7 +127,7 @@ bool aof_read_manifest(struct hf_slice bytes, struct hf_buf *names, char *why, s
         snprintf(why, why_size, "it is longer than %u bytes", AOF_MANIFEST_BYTES_MAX);
         return false;
     }
-    if (hf_text_decode(bytes, &text, why, why_size) != 0) {
+    if (hf_text_decode(bytes, false, &text, why, why_size) != 0) {
         hf_buf_free(&text);
         return false;
     }

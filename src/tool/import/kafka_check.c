@@ -22,7 +22,7 @@ static void on_finding(struct kafka_move *m, struct hf_slice text)
 
     if (m->im.tool->style == HF_TOOL_JSON) {
         hf_buf_printf(&c->out, "%s{\"level\":\"%s\",\"text\":", c->out.len != 0 ? "," : "", level);
-        hf_json_bytes(&c->out, text, HF_JSON_HEX_IF_BINARY);
+        hf_json_string(&c->out, text, HF_JSON_TOOL);
         hf_buf_put_u8(&c->out, '}');
     } else {
         hf_buf_printf(&c->out, "%s: %.*s\n", level, KAFKA_TEXT(text));

@@ -33,7 +33,7 @@ static void differ(struct verify *v, const char *format, ...)
     va_end(args);
     if (v->m->im.tool->style == HF_TOOL_JSON) {
         hf_buf_printf(&v->out, "%s", v->out.len != 0 ? "," : "");
-        hf_json_bytes(&v->out, W(text), HF_JSON_HEX_IF_BINARY);
+        hf_json_string(&v->out, W(text), HF_JSON_TOOL);
     } else {
         hf_tool_put_printable(&v->out, W(text));
         hf_buf_put_u8(&v->out, '\n');

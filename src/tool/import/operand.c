@@ -235,7 +235,7 @@ static void print_csv_result(const struct import *im, const struct csv_import *c
 
     if (im->tool->style == HF_TOOL_JSON) {
         hf_buf_printf(&out, "{\"table\":");
-        hf_json_bytes(&out, W(c->table), HF_JSON_HEX_IF_BINARY);
+        hf_json_string(&out, W(c->table), HF_JSON_TOOL);
         hf_buf_printf(&out, ",\"created\":%s,\"rows\":%" PRIu64 ",\"kept\":%" PRIu64 ",\"dry_run\":%s}\n",
                       c->is_new ? "true" : "false", c->n_rows, c->n_kept, c->is_dry ? "true" : "false");
     } else {

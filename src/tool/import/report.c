@@ -73,7 +73,7 @@ static void list_change(struct import *im, const char *action, enum import_count
     if (im->tool->style == HF_TOOL_JSON) {
         hf_buf_printf(&line, "%s{\"action\":\"%s\",\"kind\":\"%s\",\"name\":", im->n_listed ? "," : "{\"changes\":[",
                       action, names[kind].object);
-        hf_json_bytes(&line, name, HF_JSON_HEX_IF_BINARY);
+        hf_json_string(&line, name, HF_JSON_TOOL);
         if (kind == IMPORT_KEYS)
             hf_buf_printf(&line, ",\"database\":%" PRIu64, im->database);
         hf_buf_put_u8(&line, '}');

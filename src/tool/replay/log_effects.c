@@ -95,7 +95,7 @@ static void print_effect(struct cause *cause, struct log_place place, const stru
         if (c->is_all)
             hf_buf_printf(&p->line, "null");
         else
-            hf_json_bytes(&p->line, c->key, HF_JSON_HEX_IF_BINARY);
+            hf_json_string(&p->line, c->key, HF_JSON_TOOL);
         hf_buf_printf(&p->line, ",\"by\":");
         hf_json_string(&p->line, hf_buf_slice(&p->name), HF_JSON_TOOL);
     } else {

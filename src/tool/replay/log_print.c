@@ -151,7 +151,7 @@ void log_begin_line(struct log_printer *p, const struct log_place *place, unsign
     hf_buf_printf(out, "\",\"index\":%" PRIu64 ",\"time\":\"%s\",\"user\":", place->index,
                   hf_time_format(place->time_ms, time));
     if (place->user.len != 0)
-        hf_json_bytes(out, place->user, HF_JSON_HEX_IF_BINARY);
+        hf_json_string(out, place->user, HF_JSON_TOOL);
     else
         hf_buf_printf(out, "null");
     put_tenant(out, ",\"tenant\":\"", place, "\"");
@@ -199,7 +199,7 @@ void log_put_words(const struct log_printer *p, struct hf_buf *out, const struct
 static void put_element(struct hf_buf *out, struct hf_slice text)
 {
     hf_buf_put(out, ",", out->data[out->len - 1] != '[');
-    hf_json_bytes(out, text, HF_JSON_HEX_IF_BINARY);
+    hf_json_string(out, text, HF_JSON_TOOL);
 }
 
 static void put_json(struct hf_buf *out, const struct hf_rendered *c)

@@ -18,7 +18,7 @@ struct row {
     uint32_t n, n_filled, n_used;
     uint32_t n_known;        /* fields that name a column of the existing table */
     uint64_t numbers, words; /* a bit for each of the first columns */
-    bool follows_gap, is_comment, is_spaced;
+    bool follows_gap, is_spaced;
 };
 
 struct sample {
@@ -159,7 +159,6 @@ static struct row describe_row(struct csv_file *f)
     const struct csv_reader *r = &f->reader;
     struct row row = {r->start, r->line, r->next_line - 1, r->n, r->n_filled, r->n_used, .follows_gap = r->follows_gap};
 
-    row.is_comment = r->text.ptr[r->start] == '#';
     row.is_spaced = r->n_used > 1;
     for (uint32_t i = 0; i < r->n_used; i++) {
         const struct csv_field *field = &r->fields[i];
@@ -199,34 +198,6 @@ static bool has_contrast(const struct sample *s, uint32_t i)
     return s->rows[i].numbers == 0 && (s->rows[i].words & below) != 0;
 }
 
-enum verdict { NO_TITLE, TITLE, UNCLEAR };
-
-/* Judges whether the rows from `first` to before `i` are a title. */
-static enum verdict judge_title(const struct sample *s, uint32_t first, uint32_t i)
-{
-    const struct row *header = &s->rows[i];
-    bool is_sparser = true, is_narrower = true, is_plain = true, has_numbers = false;
-
-    for (const struct row *row = s->rows + first; row < header; row++) {
-        is_sparser &= row->n_filled < header->n_filled || (row->is_comment && row->n != header->n);
-        is_narrower &= row->n_used < header->n_used;
-        /* The header of an index column and one other has one name too. */
-        is_plain &= (row->n_filled == 1 && row->n_used < header->n_used) || (row->is_comment && row->n != header->n);
-        has_numbers |= row->numbers != 0;
-    }
-    if (!is_sparser || header->is_comment)
-        return !is_sparser && header->follows_gap && has_contrast(s, i) && !has_numbers ? UNCLEAR : NO_TITLE;
-    if (header->follows_gap && (is_narrower || is_plain))
-        return is_plain || header->numbers == 0 ? TITLE : UNCLEAR;
-    if (!is_plain)
-        return has_contrast(s, i) ? UNCLEAR : NO_TITLE;
-    /* The alternative is one column whose values contain the separator, or a header with empty names. */
-    if (has_contrast(s, i) || s->rows[first].is_comment ||
-        (header->numbers == 0 && header->n_filled > 2 && !header->is_spaced))
-        return TITLE;
-    return i == first + 1 || header->numbers == 0 ? UNCLEAR : NO_TITLE;
-}
-
 /* A title is omitted only on request, because it may be data. */
 static bool refuse_title(struct csv_file *f, const struct row *first, const struct row *other)
 {
@@ -236,15 +207,22 @@ static bool refuse_title(struct csv_file *f, const struct row *first, const stru
                     other->line, first->line - 1, other->line - 1);
 }
 
+/* A later row may be the header if it is wider than all above it, or if it begins the first block with numbers. */
 static bool check_title(struct csv_file *f, const struct sample *s)
 {
-    uint32_t first = 0, other = 0;
+    struct row above = s->rows[0];
+    uint32_t other = 0;
 
     for (uint32_t i = 1; i < s->n && i <= TITLE_ROWS_MAX; i++) {
-        enum verdict verdict = judge_title(s, first, i);
+        const struct row *row = &s->rows[i];
 
-        first = verdict == TITLE ? i : first;
-        other = verdict == TITLE || (verdict == UNCLEAR && other == 0) ? i : other;
+        if (row->n_used > above.n_used
+                ? row->numbers == 0 || row->follows_gap || above.n_filled == 1
+                : has_contrast(s, i) && above.numbers == 0 && row->n_filled > (row->follows_gap ? 1 : above.n_filled))
+            other = i;
+        above.n_used = row->n_used > above.n_used ? row->n_used : above.n_used;
+        above.n_filled = row->n_filled > above.n_filled ? row->n_filled : above.n_filled;
+        above.numbers |= row->numbers;
     }
     return other == 0 || refuse_title(f, s->rows, &s->rows[other]);
 }

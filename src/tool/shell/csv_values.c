@@ -1,6 +1,5 @@
 /* csv_values.c: recognizes numbers, determines the types of the columns, and converts the fields. A column of a new
- * table is numeric only if every value is a number that loses nothing but a format that all
- * share. See csv.h. */
+ * table is numeric only if every value is a number that loses nothing but a common format. See csv.h. */
 #include "shell/csv.h"
 
 #include "base/util.h"

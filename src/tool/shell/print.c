@@ -132,7 +132,7 @@ static void put_json(struct hf_buf *out, const struct hf_show_value *v)
         hf_json_string(out, v->text, HF_JSON_TOOL);
         break;
     case HF_SHOW_BYTES:
-        hf_json_bytes(out, v->text, HF_JSON_ALWAYS_HEX);
+        hf_json_hex(out, v->text);
         break;
     }
 }

@@ -251,7 +251,7 @@ int hf_cli_scan(struct hf_tool *tool, const char *pattern, uint64_t count, int p
             const redisReply *key = reply->element[1]->element[i];
 
             if (tool->style == HF_TOOL_JSON)
-                hf_json_bytes(&out, hf_slice(key->str, key->len), HF_JSON_HEX_IF_BINARY);
+                hf_json_string(&out, hf_slice(key->str, key->len), HF_JSON_TOOL);
             else if (is_quoted)
                 hf_tool_print_quoted(&out, key->str, key->len);
             else

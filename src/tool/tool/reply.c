@@ -120,7 +120,7 @@ static void put_json(struct hf_buf *out, const redisReply *r)
     switch (r->type) {
     case REDIS_REPLY_STRING:
     case REDIS_REPLY_STATUS:
-        hf_json_bytes(out, hf_slice(r->str, r->len), HF_JSON_HEX_IF_BINARY);
+        hf_json_string(out, hf_slice(r->str, r->len), HF_JSON_TOOL);
         break;
     case REDIS_REPLY_ERROR:
         hf_buf_printf(out, "{\"error\":");

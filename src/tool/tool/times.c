@@ -302,7 +302,7 @@ static bool normalize(const char *text, char out[TEXT_SIZE])
     return *text == 0;
 }
 
-static bool parse(const char *text, int64_t now_ms, int64_t *ms, bool *lacks_zone, char *why, size_t why_size)
+bool hf_time_parse(const char *text, int64_t now_ms, int64_t *ms, bool *lacks_zone, char *why, size_t why_size)
 {
     struct civil c = {.zone = ""};
     char plain[TEXT_SIZE];
@@ -320,13 +320,6 @@ static bool parse(const char *text, int64_t now_ms, int64_t *ms, bool *lacks_zon
     }
     snprintf(why, why_size, "is not a time, such as '10m ago', 14:30, '2026-03-01 14:30' or 2026-03-01T14:30:05Z");
     return false;
-}
-
-bool hf_time_parse(const char *text, int64_t now_ms, int64_t *ms, char *why, size_t why_size)
-{
-    bool lacks_zone;
-
-    return parse(text, now_ms, ms, &lacks_zone, why, why_size);
 }
 
 /* ---- output -------------------------------------------------------------------------------------------- */
@@ -354,7 +347,7 @@ bool hf_time_option(const char *option, const char *text, unsigned flags, int64_
 
     if (now_ms == 0)
         now_ms = hf_time_now();
-    if (!parse(text, now_ms, ms, &lacks_zone, why, sizeof why))
+    if (!hf_time_parse(text, now_ms, ms, &lacks_zone, why, sizeof why))
         return hf_tool_fail(false, "%s '%s' %s", option, text, why);
     if (lacks_zone && (flags & HF_TIME_NEEDS_ZONE) != 0)
         return hf_tool_fail(false, "%s '%s' needs a time zone: append Z for UTC, or an offset such as +01:00", option,

@@ -11,7 +11,7 @@
 int64_t hf_time_now(void);
 /* Parses ISO 8601, a time of day ("14:30", "yesterday 9pm"), an age ("10m ago", "2 hours ago"), "now" or a Unix time.
  * A time without a zone is local. On failure, `why` has the cause without the text. */
-bool hf_time_parse(const char *text, int64_t now_ms, int64_t *ms, char *why, size_t why_size);
+bool hf_time_parse(const char *text, int64_t now_ms, int64_t *ms, bool *lacks_zone, char *why, size_t why_size);
 
 enum hf_time_flags {
     HF_TIME_QUIET = 1, /* print only an error */

@@ -200,7 +200,7 @@ static void put_json(struct hf_buf *out, int kind, const struct row *rows, size_
     hf_buf_printf(out, ",\"%s\":[", fields[kind]);
     for (const struct row *r = rows; r < rows + n; r++) {
         hf_buf_printf(out, "%s{\"name\":", r != rows ? "," : "");
-        hf_json_bytes(out, r->name, HF_JSON_HEX_IF_BINARY);
+        hf_json_string(out, r->name, HF_JSON_TOOL);
         if (r->tenant.len != 0) {
             hf_buf_printf(out, ",\"tenant\":");
             hf_json_string(out, r->tenant, HF_JSON_TOOL);

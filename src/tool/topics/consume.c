@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "batch/gaps.h"
+#include "tool/times.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -241,11 +242,11 @@ static void put_bytes(struct consumer *c, const redisReply *reply)
 
 static void put_line(struct consumer *c, size_t partition, const redisReply *record)
 {
-    if (c->is_verbose) {
-        hf_buf_printf(&c->out, "%zu\t%" PRId64 "\t", partition, topics_int(hf_tool_at(record, RECORD_OFFSET)));
-        topics_put_time(&c->out, topics_int(hf_tool_at(record, RECORD_TIMESTAMP)));
-        hf_buf_put_u8(&c->out, '\t');
-    }
+    char time[HF_TIME_SIZE];
+
+    if (c->is_verbose)
+        hf_buf_printf(&c->out, "%zu\t%" PRId64 "\t%s\t", partition, topics_int(hf_tool_at(record, RECORD_OFFSET)),
+                      hf_time_format(topics_int(hf_tool_at(record, RECORD_TIMESTAMP)), time));
     if (c->separator) {
         put_bytes(c, hf_tool_at(record, RECORD_KEY));
         hf_buf_put(&c->out, c->separator, strlen(c->separator));
@@ -401,7 +402,7 @@ static bool choose_start(struct consumer *c, const char *from, uint64_t last, co
         return hf_tool_fail(false, "--from, --last and --since are mutually exclusive");
     if (since) {
         c->start = START_TIME;
-        return topics_parse_time(since, &c->start_at);
+        return hf_time_option("--since", since, TOPICS_TIME_FLAGS, &c->start_at);
     }
     if (last != UINT64_MAX || (from && strcmp(from, "end") == 0)) {
         c->start = START_LAST;

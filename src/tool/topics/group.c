@@ -3,6 +3,7 @@
 
 #include "base/util.h"
 #include "batch/gaps.h"
+#include "tool/times.h"
 
 #include <holdfast/errors.h>
 #include <stdlib.h>
@@ -220,7 +221,7 @@ static int parse_target(struct call *c)
 {
     c->target = c->since ? TO_TIME : c->shift ? BY_SHIFT : TO_OFFSET;
     if (c->since)
-        return topics_parse_time(c->since, &c->number) ? HF_TOOL_OK : HF_TOOL_USAGE;
+        return hf_time_option("--since", c->since, TOPICS_TIME_FLAGS, &c->number) ? HF_TOOL_OK : HF_TOOL_USAGE;
     if (c->shift && !hf_parse_int64(hf_slice_str(c->shift + (c->shift[0] == '+')), &c->number))
         return hf_tool_fail(HF_TOOL_USAGE, "--shift must be a number, not '%s'", c->shift);
     if (c->to && (strcmp(c->to, "first") == 0 || strcmp(c->to, "end") == 0))

@@ -95,14 +95,10 @@ void topics_put_fields(struct hf_buf *out, const struct hf_tool *tool, const red
 void topics_put_part(struct hf_buf *out, const char *name, struct topics_table *t);
 int topics_print_parts(struct hf_buf *out, const struct hf_tool *tool);
 
-/* ---- time.c -------------------------------------------------------------------------------------- */
-
+#define TOPICS_TIME_FLAGS (HF_TIME_NEEDS_ZONE | HF_TIME_QUIET)
 #define TOPICS_TIME_HELP                                                                                               \
     "TIME is an age (90s, 15m, 2h, 7d), a date or time with its zone (2026-03-01Z, 2026-03-01T14:30Z,\n"               \
     "2026-03-01T14:30:05.250+01:00), or milliseconds since 1970.\n"
-/* Parses such a time into milliseconds since 1970. Prints an error and returns false if it is invalid. */
-bool topics_parse_time(const char *text, int64_t *ms);
-void topics_put_time(struct hf_buf *out, int64_t ms);
 
 /* ---- input.c ------------------------------------------------------------------------------------- */
 

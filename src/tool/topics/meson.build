@@ -5,7 +5,6 @@ sources = files(
   'output.c',
   'produce.c',
   'request.c',
-  'time.c',
   'topic.c',
 )
 topics_lib = static_library('hf_topics', sources, dependencies: tool_deps)

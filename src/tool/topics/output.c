@@ -31,7 +31,7 @@ void topics_put_visible(struct hf_buf *out, struct hf_slice text, bool keeps_tab
 void topics_put_json(struct hf_buf *out, struct hf_slice bytes)
 {
     if (bytes.ptr)
-        hf_json_bytes(out, bytes, HF_JSON_HEX_IF_BINARY);
+        hf_json_string(out, bytes, HF_JSON_TOOL);
     else
         hf_buf_printf(out, "null");
 }

@@ -41,13 +41,9 @@ START_TEST(test_bytes)
 {
     struct hf_buf got = {0};
 
-    for (enum hf_json_bytes_form form = HF_JSON_HEX_IF_BINARY; form <= HF_JSON_ALWAYS_HEX; form++) {
-        hf_json_bytes(&got, hf_slice_str("a\n"), form);
-        hf_json_bytes(&got, hf_slice_str("a\xe9"), form);
-    }
+    hf_json_hex(&got, hf_slice_str("a\n"));
     hf_buf_put_u8(&got, 0);
-    ck_assert_str_eq((char *)got.data, "\"a\\n\"{\"hex\":\"61e9\"}"
-                                       "{\"hex\":\"610a\"}{\"hex\":\"61e9\"}");
+    ck_assert_str_eq((char *)got.data, "{\"hex\":\"610a\"}");
     hf_buf_free(&got);
 }
 END_TEST

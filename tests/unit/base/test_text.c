@@ -31,7 +31,7 @@ START_TEST(test_decode)
 {
     struct hf_buf out = {0};
     char why[128] = "";
-    int rc = hf_text_decode(hf_slice(samples[_i].bytes, samples[_i].n), &out, why, sizeof why);
+    int rc = hf_text_decode(hf_slice(samples[_i].bytes, samples[_i].n), false, &out, why, sizeof why);
 
     ck_assert_int_eq(rc, samples[_i].text ? 0 : HF_E_INVALID);
     ck_assert_str_eq((const char *)out.data, samples[_i].text ? samples[_i].text : "");
@@ -48,7 +48,7 @@ START_TEST(test_crlf_across_the_buffer_is_one_line_end)
 
     for (int i = 0; i < 50000; i++)
         hf_buf_put(&in, "x\r\n", 3);
-    ck_assert_int_eq(hf_text_decode(hf_buf_slice(&in), &out, why, sizeof why), 0);
+    ck_assert_int_eq(hf_text_decode(hf_buf_slice(&in), false, &out, why, sizeof why), 0);
     ck_assert_uint_eq(out.len, 100000);
     hf_buf_free(&in);
     hf_buf_free(&out);

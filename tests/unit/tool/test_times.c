@@ -73,7 +73,7 @@ START_TEST(a_valid_time_is_read)
     char why[160] = "", text[HF_TIME_SIZE];
     int64_t ms = 0;
 
-    ck_assert_msg(hf_time_parse(valid[_i][0], NOW, &ms, why, sizeof why), "%s %s", valid[_i][0], why);
+    ck_assert_msg(hf_time_parse(valid[_i][0], NOW, &ms, &(bool){false}, why, sizeof why), "%s %s", valid[_i][0], why);
     ck_assert_str_eq(hf_time_format(ms, text), valid[_i][1]);
 }
 END_TEST
@@ -83,7 +83,7 @@ START_TEST(an_invalid_time_is_explained)
     char why[160] = "";
     int64_t ms;
 
-    ck_assert_msg(!hf_time_parse(invalid[_i][0], NOW, &ms, why, sizeof why), "%s", invalid[_i][0]);
+    ck_assert_msg(!hf_time_parse(invalid[_i][0], NOW, &ms, &(bool){false}, why, sizeof why), "%s", invalid[_i][0]);
     ck_assert_msg(strstr(why, invalid[_i][1]), "%s %s", invalid[_i][0], why);
 }
 END_TEST
