@@ -347,6 +347,7 @@ def test_the_directory_follows_the_machines():
 
 def test_blanks_that_an_editor_left_are_not_part_of_a_password():
     with folder() as f:
+        assert "UTF-8" in f.setup(*THREE, "--password", "caf\udce9")[2]
         assert f.setup(*THREE, "--password", "tulip")[0] == 0
         for text, code in (" \n", 1), ("\ttulip \r\n", 0):
             with open(f.at("s", "password"), "w", encoding="utf-8") as password:

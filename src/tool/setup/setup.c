@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "base/utf8.h"
 #include "cipher/cipher.h"
 #include "config/conceal.h"
 #include "config/processes.h"
@@ -325,12 +326,14 @@ static bool choose_password(struct hf_setup *s, const struct call *c)
     if (c->is_open)
         return true;
     if (c->password) {
-        bool ok = *c->password && strlen(c->password) <= HF_SETUP_PASSWORD_BYTES;
+        size_t n = hf_utf8_valid_len(hf_slice_str(c->password));
+        bool ok = n != 0 && n <= HF_SETUP_PASSWORD_BYTES && c->password[n] == 0;
 
         for (const char *p = c->password; *p && ok; p++)
             ok = (uint8_t)*p >= ' ' && *p != 0x7f;
         if (!ok)
-            return hf_tool_fail(false, "--password takes up to %d characters on one line; use --no-password for none",
+            return hf_tool_fail(false,
+                                "--password takes up to %d bytes of UTF-8 on one line; use --no-password for none",
                                 HF_SETUP_PASSWORD_BYTES);
         snprintf(s->password, sizeof s->password, "%s", c->password);
         return true;

@@ -25,8 +25,7 @@ struct csv_field {
 struct csv_reader {
     struct hf_slice text;
     uint8_t separator;
-    bool has_quotes;
-    bool is_raw;         /* see csv_options */
+    bool has_quotes, is_raw;
     uint32_t n_empty;    /* an empty row with this many fields is returned too; 0 = none is */
     uint64_t guard_line; /* of the first field whose apostrophe was removed; 0 = none */
     size_t at;           /* of the next row, */

@@ -86,8 +86,7 @@ static bool parse_number(struct hf_slice rest, unsigned mark, struct number *n)
         n->text[n->len++] = '-';
     first = n->len;
     if (hf_slice_eq(rest, hf_slice_str("Inf"))) { /* as SQLite prints it */
-        *n = (struct number){.is_real = true};
-        strcpy(n->text, first != 0 ? "-Inf" : "Inf");
+        *n = first != 0 ? (struct number){"-Inf", .is_real = true} : (struct number){"Inf", .is_real = true};
         return true;
     }
     count = take_digits(&rest, n);
@@ -370,8 +369,7 @@ static bool infer_type(struct csv_file *f, struct csv_column *c)
         return true;
     c->type = HF_SQL_FLOAT;
     if (c->uneven[c->mark].line != 0 && !f->options.decimal)
-        return keep_text(f, c, c->uneven[c->mark],
-                         "differs from an earlier value in its final zeros, which only --decimal ignores");
+        return keep_text(f, c, c->uneven[c->mark], "shows that final zeros vary, which only --decimal ignores");
     return c->target || c->inexact.line == 0 || keep_text(f, c, c->inexact, "cannot be stored exactly as REAL");
 }
 

@@ -154,7 +154,7 @@ START_TEST(test_encodings_and_line_ends)
         changed[i] = text[i] == '\n' ? '\r' : text[i];
     expect_password(changed, n, "tulip");
 
-    expect_password("requirepass \"caf\\xe9\"", 21, "caf\xe9");
+    expect_password("quoting redis\nrequirepass \"caf\\xe9\"", 35, "caf\xe9");
     ck_assert_int_lt(load(&c, "\nrequirepass caf\xe9", 17), 0);
     ck_assert_msg(strstr(err, "line 2 is not UTF-8") != NULL, "%s", err);
     ck_assert_int_lt(load(&c, "# a node\n\0requirepass tulip\n", 28), 0);
