@@ -249,6 +249,8 @@ def test_cli_does_what_redis_cli_does():
     """The same outputs, byte for byte, where redis-cli is installed; else what it printed once."""
     with Cluster(1) as c:
         to = ("-p", str(c.node(1).port))
+        formulas = tool("cli", *to, "--csv", "EVAL", "return ARGV", "0", " =1+1", 'a",=1;@b', "-1.5")[1]
+        assert formulas == '" \\x3d1+1","a\\x22,=1;\\x40b","-1.5"\n', "redis-cli does not escape these"
         resp = b"*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$1\r\nx\r\n*2\r\n$4\r\nINCR\r\n$1\r\nb\r\n"
         done = "All data transferred. Waiting for the last reply...\nLast reply received from server.\n"
         for args, stdin, want in (

@@ -117,9 +117,9 @@ bool hf_setup_save(const struct hf_setup *s, char *why, size_t why_size);
 /* Reads the password in a file of DIR; a missing file leaves `out` unchanged. Prints an error and returns false on
  * failure. */
 bool hf_setup_load_password(const struct hf_setup *s, const char *name, char out[HF_SETUP_PASSWORD_BYTES + 1]);
-/* Makes a random one. Prints an error and returns false on failure. */
 /* Removes the blanks that an editor may have left around a password. */
 void hf_setup_trim_password(char *password);
+/* Makes a random one. Prints an error and returns false on failure. */
 bool hf_setup_make_password(char out[HF_SETUP_PASSWORD_BYTES + 1]);
 /* Atomically writes a file below DIR. */
 bool hf_setup_replace_file(const struct hf_setup *s, const char *name, mode_t mode, const struct hf_buf *text,

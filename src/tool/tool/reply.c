@@ -5,23 +5,34 @@
 #include <stdio.h>
 #include <string.h>
 
-void hf_tool_print_quoted(struct hf_buf *out, const char *text, size_t n)
+/* For a spreadsheet, which knows no backslash, a quote would end the cell, and a sign at the start of one would begin a
+ * formula. A semicolon separates cells in many locales. */
+static void put_quoted(struct hf_buf *out, const char *text, size_t n, bool is_for_cell)
 {
+    bool is_at_start = is_for_cell && strspn(text, "-0123456789.") != n;
+
     hf_buf_put_u8(out, '"');
     for (size_t i = 0; i < n; i++) {
         unsigned char c = (unsigned char)text[i];
         const char *escape = strchr("\n\r\t\a\b", c);
+        bool is_unsafe = c == '"' ? is_for_cell : is_at_start && strchr("=+-@", c) != NULL;
 
-        if (c == '"' || c == '\\')
+        if ((c == '"' && !is_unsafe) || c == '\\')
             hf_buf_printf(out, "\\%c", c);
         else if (c != 0 && escape)
             hf_buf_printf(out, "\\%c", "nrtab"[escape - "\n\r\t\a\b"]);
-        else if (c >= 32 && c < 127)
+        else if (c >= 32 && c < 127 && !is_unsafe)
             hf_buf_put_u8(out, c);
         else
             hf_buf_printf(out, "\\x%02x", c);
+        is_at_start = (is_at_start && c == ' ') || (is_for_cell && c == ';');
     }
     hf_buf_put_u8(out, '"');
+}
+
+void hf_tool_print_quoted(struct hf_buf *out, const char *text, size_t n)
+{
+    put_quoted(out, text, n, false);
 }
 
 static void put_readable(struct hf_buf *out, const redisReply *r, unsigned indent)
@@ -94,11 +105,11 @@ static void put_csv(struct hf_buf *out, const redisReply *r)
     switch (r->type) {
     case REDIS_REPLY_ERROR:
         hf_buf_printf(out, "ERROR,");
-        hf_tool_print_quoted(out, r->str, r->len);
+        put_quoted(out, r->str, r->len, true);
         break;
     case REDIS_REPLY_STRING:
     case REDIS_REPLY_STATUS:
-        hf_tool_print_quoted(out, r->str, r->len);
+        put_quoted(out, r->str, r->len, true);
         break;
     case REDIS_REPLY_INTEGER:
         hf_buf_printf(out, "%lld", r->integer);
