@@ -499,6 +499,7 @@ def test_words_are_those_of_the_server():
         db = p.connect("app.db")
         for values in (f"VALUES ({head}, 1, 2.5, NULL, 'é', json_object('a', 1)))",
                        f"(words, arg1, arg3) VALUES ({head}), x'00ff', x'')",
+                       f"(words, arg1, arg2) VALUES ({head}), 0.1 + 0.2, 1e20)",
                        f"(arg1, arg2, arg16) VALUES ('RPUSH', '{app.name}', 16)"):
             app.sql(f"INSERT INTO hf_commands {values}")
             expected = app.pushed()

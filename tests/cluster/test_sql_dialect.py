@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The functions that Holdfast adds to an older SQLite, the errors for other newer features, and schemas in a cluster
-whose members have different versions.
+whose members have different versions. Also the refusal of numbers without a type.
 
 NEWER_SQLITE is the path of a current libsqlite3.so.0, which is the reference. HOLDFAST_SEEDS multiplies the number of
 random expressions."""
@@ -15,7 +15,7 @@ from contextlib import closing
 from harness import HOLDFASTD, Cluster, ReplyError, at, run_tests, shared, tool, wait_for
 from newer_sqlite import newer_environment, newer_library
 from operations import lead
-from releases import old_server
+from releases import LAST_LEVEL, finalize, level, old_server
 from replies import error_of, pipeline, rows
 from tool_runs import sql
 
@@ -367,6 +367,35 @@ def test_release_0_3_0_lacks_the_supplied_functions():
         assert rows(new, "SELECT rowid FROM d INDEXED BY f WHERE unixepoch(x, 'subsec') = 1767225600") == [[1]]
         assert rows(new, "SELECT rowid FROM d WHERE strftime('%F', x) = '2026-01-01'") == [[1]]  # the index had NULL
         sql(new, "DELETE FROM d WHERE rowid = 1")
+
+
+def test_numbers_need_their_types_from_the_end_of_an_upgrade():
+    c = Cluster(1)
+    node = c.node(1)
+    c.binary = node.binary = old_server(LAST_LEVEL)
+    cheap = "FROM carts WHERE count > ? AND price * count < ?"
+    with c:
+        wait_for("the level of the release", lambda: level(node) == LAST_LEVEL)
+        node.call("SQL.EXEC", "CREATE TABLE carts(price INTEGER, count INTEGER)")
+        node.call("SQL.EXEC", "INSERT INTO carts VALUES (?, ?), (?, ?)", 2, 1, 50, 2)
+        assert node.stop() == 0
+        node.binary = HOLDFASTD
+        node.start().wait_ready()
+        conn = node.conn()
+        assert conn.call("SQL.QUERY", f"SELECT count(*) {cheap}", 0, 10)[3] == [[2]]
+        assert conn.call("SQL.EXEC", "UPDATE carts SET count = count WHERE price * count < ?", 10)[5] == 2
+
+        finalize([node])
+        refused = "ARGS_INVALID argument 2 looks like a number"
+        delete = ("SQL.EXEC", f"DELETE {cheap}", 0, 10)
+        assert "put TYPES tf before" in error_of(conn, "SQL.QUERY", f"SELECT count(*) {cheap}", 0, 9.5)
+        assert "put TYPES ti before" in error_of(conn, *delete)
+        assert error_of(conn, "HF.ONCE", conn.call("HF.SESSION", "OPEN"), 1, *delete).startswith(refused)
+        assert refused in error_of(conn, "HF.TXN", "ATOMIC", "THEN", 1, len(delete), *delete)
+        assert refused in str(pipeline(conn, ("MULTI",), delete, ("EXEC",))[2])
+        assert conn.call("SQL.QUERY", "TYPES", "tt", f"SELECT count(*) {cheap}", 0, 10)[3] == [[2]]
+        conn.call("SQL.EXEC", "TYPES", "ti", *delete[1:])
+        assert conn.call("SQL.QUERY", "SELECT price FROM carts WHERE count >= ? LIMIT ?", 1, 5)[3] == [[50]]
 
 
 if __name__ == "__main__":

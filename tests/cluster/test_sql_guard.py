@@ -148,6 +148,8 @@ def test_members_with_different_versions_of_sqlite():
             assert rows(node, "SELECT * FROM t") == rows(old, "SELECT * FROM t")
             assert rows(node, "SELECT count(*) FROM f('sqlite')") == [[3]]
             assert rows(node, "PRAGMA integrity_check") == [[b"ok"]]
+            assert "TYPES tiiit " in error_of(node, "SQL.QUERY", "SELECT max(x, ? + 1, ?) FROM t WHERE y IN (?) "
+                                              "GROUP BY x HAVING count(*) > ? LIMIT ?", 1, 2, 3, 4, 5)
         c.same_digest()
 
         # The oldest member checks a new schema. While it is down, only rows can change.

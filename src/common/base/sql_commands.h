@@ -3,7 +3,10 @@
 #ifndef HF_BASE_SQL_COMMANDS_H
 #define HF_BASE_SQL_COMMANDS_H
 
+#include <math.h>
 #include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define COMMANDS_TABLE "hf_commands"
@@ -32,6 +35,26 @@ static inline const char *hf_sql_words_problem(const char *json)
         if (strncmp(json + 1, "u0000", 5) == 0)
             return "a word with a zero byte must be passed in a column from arg1 to arg16";
     return NULL;
+}
+
+#define COMMANDS_REAL_BYTES 40
+
+/* Writes the word for a REAL in SQLite's form, but with the fewest digits that identify it. Returns its length. */
+static inline size_t hf_sql_real_word(char word[COMMANDS_REAL_BYTES], double real)
+{
+    char text[COMMANDS_REAL_BYTES];
+    const char *rest;
+    int n_whole;
+
+    if (isinf(real))
+        return (size_t)snprintf(word, COMMANDS_REAL_BYTES, "%sInf", real < 0 ? "-" : "");
+    for (int digits = 15; snprintf(text, sizeof text, "%.*g", digits, real) > 0 && digits < 17; digits++)
+        if (strtod(text, NULL) == real)
+            break;
+    n_whole = (int)strspn(text, "-0123456789");
+    rest = text + n_whole + strcspn(text + n_whole, "0123456789e"); /* a program's locale may have another point */
+    return (size_t)snprintf(word, COMMANDS_REAL_BYTES, "%.*s.%s%s", n_whole, text,
+                            *rest == 'e' || *rest == '\0' ? "0" : "", rest);
 }
 
 #endif

@@ -33,6 +33,33 @@ void hf_sql_value_put(struct hf_buf *out, const struct hf_sql_value *value)
     }
 }
 
+static size_t skip(struct hf_reader *r, const char *bytes, size_t max)
+{
+    size_t n = 0;
+
+    for (; n < max && r->p != r->end && *r->p != 0 && strchr(bytes, *r->p) != NULL; n++)
+        r->p++;
+    return n;
+}
+
+bool hf_sql_looks_like_number(struct hf_slice word)
+{
+    static const char digits[] = "0123456789", spaces[] = " \t\n\v\f\r";
+    struct hf_reader r = hf_reader(word);
+    size_t n_digits;
+
+    skip(&r, spaces, SIZE_MAX);
+    skip(&r, "+-", 1);
+    n_digits = skip(&r, digits, SIZE_MAX);
+    n_digits += skip(&r, ".", 1) != 0 ? skip(&r, digits, SIZE_MAX) : 0;
+    if (n_digits != 0 && skip(&r, "eE", 1) != 0) {
+        skip(&r, "+-", 1);
+        n_digits = skip(&r, digits, SIZE_MAX);
+    }
+    skip(&r, spaces, SIZE_MAX);
+    return n_digits != 0 && r.p == r.end;
+}
+
 /* Reads a byte that must not exceed `max`. */
 static uint8_t read_up_to(struct hf_reader *r, uint8_t max)
 {
@@ -236,7 +263,7 @@ const char *hf_pipeline_parse(struct hf_slice bytes, struct hf_pipeline *pipelin
 
     if (hf_read_u8(&r) != HF_PIPELINE_VERSION)
         return "the version of the pipeline is not supported";
-    pipeline->flags = read_up_to(&r, HF_PIPELINE_CLOSE | HF_PIPELINE_READ_ONLY | HF_PIPELINE_RESUMES);
+    pipeline->flags = read_up_to(&r, 2 * HF_PIPELINE_UNTYPED - 1);
     pipeline->stream = hf_sql_stream_read(&r);
     pipeline->reads = pipeline->flags & HF_PIPELINE_RESUMES ? hf_read_slice(&r) : hf_slice(NULL, 0);
     pipeline->file = pipeline->flags & HF_PIPELINE_RESUMES ? hf_read_u32(&r) : 0;

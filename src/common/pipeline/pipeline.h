@@ -30,6 +30,8 @@ struct hf_sql_value {
 
 void hf_sql_value_put(struct hf_buf *out, const struct hf_sql_value *value);
 struct hf_sql_value hf_sql_value_read(struct hf_reader *r);
+/* Reports whether a word without a type looks like a number, which is whether a numeric column would convert it. */
+bool hf_sql_looks_like_number(struct hf_slice word);
 
 /* ---- streams ----------------------------------------------------------------------------------------- */
 
@@ -102,6 +104,7 @@ enum {
     HF_PIPELINE_CLOSE = 1,     /* the stream ends after the steps: an open transaction is rolled back */
     HF_PIPELINE_READ_ONLY = 2, /* a statement that would write fails with SQLITE_READONLY */
     HF_PIPELINE_RESUMES = 4,   /* it has `reads` and `file`. Only nodes set this, from HF_LEVEL_DEFERRED on */
+    HF_PIPELINE_UNTYPED = 8,   /* its texts are words, which may be meant as numbers. It never leaves a node */
 };
 
 struct hf_pipeline {

@@ -138,7 +138,12 @@ static int put_word(struct table *t, sqlite3_value *value)
     int type = api->value_type(value);
     const void *bytes = type == SQLITE_BLOB ? api->value_blob(value) : api->value_text(value);
     size_t len = (size_t)api->value_bytes(value);
+    char real[COMMANDS_REAL_BYTES];
 
+    if (type == SQLITE_FLOAT) {
+        len = hf_sql_real_word(real, api->value_double(value));
+        bytes = real;
+    }
     if (bytes == NULL && type != SQLITE_NULL && (type != SQLITE_BLOB || len != 0))
         return SQLITE_NOMEM;
     if (t->n_rows >= COMMANDS_MAX || t->rows.len + sizeof(uint32_t) + len > COMMANDS_BYTES_MAX)

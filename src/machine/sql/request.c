@@ -268,6 +268,7 @@ bool hf_sql_request(const struct hf_args *args, struct hf_buf *scratch, struct h
     struct options options = parse_options(args);
     uint32_t first = options.statement + 1;
     struct hf_step step = {.kind = HF_STEP_EXECUTE, .sql = args->at[first - 1]};
+    unsigned flags = HF_PIPELINE_CLOSE | (hf_arg_is(args, 0, "sql.query") ? HF_PIPELINE_READ_ONLY : 0);
     const char *problem = NULL;
     struct hf_buf values = {0};
     uint32_t n = 0;
@@ -303,7 +304,8 @@ bool hf_sql_request(const struct hf_args *args, struct hf_buf *scratch, struct h
         hf_reply_errorf(err, HF_SQL_ARGS_INVALID " argument %u %s", n, problem);
     step.args = hf_buf_slice(&values);
     scratch->len = 0;
-    hf_pipeline_begin(scratch, HF_PIPELINE_CLOSE | (hf_arg_is(args, 0, "sql.query") ? HF_PIPELINE_READ_ONLY : 0), NULL);
+    flags |= options.types == NULL && n != 0 ? HF_PIPELINE_UNTYPED : 0;
+    hf_pipeline_begin(scratch, flags, NULL);
     hf_step_put(scratch, &step);
     hf_buf_free(&values);
     *out = hf_buf_slice(scratch);

@@ -84,7 +84,8 @@ const struct hf_command hf_commands_sql[] = {
                DATABASE "[CHANGES rows:integer | MINCHANGES rows:integer] " ARGS,
                "Runs one SQL statement as a transaction. Returns a map of columns, rows, changes and last-rowid. The "
                "arguments are bound as text, or by one letter each: t (text), i (integer), f (float), b (blob) or n "
-               "(NULL). The statement fails unless it changes exactly CHANGES rows, or at least MINCHANGES."),
+               "(NULL). A number needs its letter where it is compared without a typed column. The statement fails "
+               "unless it changes exactly CHANGES rows, or at least MINCHANGES."),
     },
     {
         .name = "sql.query",

@@ -45,6 +45,7 @@ struct hf_read_job {
     struct hf_slice database;           /* in the first query */
     struct hf_pages_snapshot *snapshot; /* of `default`; the job replaces it with a later one of its database */
     struct hf_sql_limits limits;
+    bool has_number_level; /* as in hf_engine_caller */
     uint64_t wall_ms;
     uint64_t budget_ns; /* of one query; 0 = none */
     /* The identity that a transaction gets in the results if it is open after a query. The job ends with that query. */

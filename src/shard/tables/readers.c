@@ -945,6 +945,7 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
                                  .shrinks = r->open.total >= CACHING_TRANSACTIONS_MAX,
                                  .node = r->config.node_id,
                                  .id = hf_prng_next(&r->prng) | 1};
+    work->has_number_level = hf_state_level(r->config.state) >= HF_LEVEL_NUMBERS;
     work->limits.defers = hf_readers_defers(r);
     work->has_trigger_level = hf_state_level(r->config.state) >= HF_LEVEL_TRIGGERS;
     work->has_rebuild_level = hf_state_level(r->config.state) >= HF_LEVEL_REBUILDS;

@@ -378,6 +378,7 @@ void hf_write_job_run(struct hf_write_job *job)
                                       .may_vacuum = job->level >= HF_LEVEL_VACUUM,
                                       .checks_indexes = true,
                                       .records_indexes = job->level >= HF_LEVEL_INDEXES,
+                                      .has_number_level = job->level >= HF_LEVEL_NUMBERS,
                                       .voters = job->voters,
                                       .should_stop = should_stop,
                                       .command = put_command,

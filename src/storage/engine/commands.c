@@ -110,12 +110,17 @@ static int fail_str(struct table *t, int rc, const char *message)
 }
 
 /* A number becomes its text, and NULL an empty word. */
-static int put_word(struct hf_buf *words, sqlite3_value *value)
+static int put_word(const struct table *t, struct hf_buf *words, sqlite3_value *value)
 {
     int type = sqlite3_value_type(value);
     const void *bytes = type == SQLITE_BLOB ? sqlite3_value_blob(value) : sqlite3_value_text(value);
     size_t len = (size_t)sqlite3_value_bytes(value);
+    char real[COMMANDS_REAL_BYTES];
 
+    if (type == SQLITE_FLOAT && t->commands->caller->has_number_level) {
+        len = hf_sql_real_word(real, sqlite3_value_double(value));
+        bytes = real;
+    }
     if (bytes == NULL && type != SQLITE_NULL && (type != SQLITE_BLOB || len != 0))
         return SQLITE_NOMEM;
     if (words->len + len > COMMANDS_BYTES_MAX)
@@ -138,7 +143,7 @@ static int put_array(struct table *t, sqlite3_value *array, struct hf_buf *words
     if (rc == SQLITE_OK)
         rc = sqlite3_bind_text(t->split, 1, json, -1, SQLITE_STATIC);
     while (rc == SQLITE_OK && *n <= COMMANDS_WORDS_MAX && (rc = sqlite3_step(t->split)) == SQLITE_ROW) {
-        rc = put_word(words, sqlite3_column_value(t->split, 0));
+        rc = put_word(t, words, sqlite3_column_value(t->split, 0));
         ++*n;
     }
     if (*n > COMMANDS_WORDS_MAX)
@@ -204,7 +209,7 @@ static int on_update(sqlite3_vtab *vtab, int argc, sqlite3_value **argv, sqlite3
     preemption = preempt_suspend();
     rc = sqlite3_value_type(argv[2]) != SQLITE_NULL || argc == 3 ? put_array(t, argv[2], &words, &n) : SQLITE_OK;
     for (int i = 3; i < argc && rc == SQLITE_OK; i++, n++)
-        rc = put_word(&words, argv[i]);
+        rc = put_word(t, &words, argv[i]);
     if (rc == SQLITE_OK)
         rc = add_row(t, hf_buf_slice(&words), n);
     hf_buf_free(&words);

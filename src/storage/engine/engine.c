@@ -294,6 +294,7 @@ static int load_schema(struct hf_engine *e)
         cookie = hf_load_u32(first + SCHEMA_COOKIE_OFFSET);
     if (has_cookie && e->has_schema && cookie == e->schema_cookie)
         return SQLITE_OK;
+    statement_clear(&e->cache); /* what it knows about their comparisons is outdated */
     rc = parse_within_limits(e);
     if (rc == SQLITE_OK && !e->has_schema)
         rc = sqlite3_exec(e->db, e->config.is_writer ? WRITER_SETTINGS : READER_SETTINGS, NULL, NULL, NULL);

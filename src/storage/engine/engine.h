@@ -91,6 +91,7 @@ struct hf_engine_caller {
     bool has_rebuild_level;    /* the cluster has HF_LEVEL_REBUILDS */
     /* The cluster has HF_LEVEL_TRIGGERS; the default of the database for PRAGMA recursive_triggers. */
     bool has_trigger_level, has_recursive_triggers;
+    bool has_number_level; /* the cluster has HF_LEVEL_NUMBERS */
     /* On a reader, if not NULL: replaces the source when the transaction that the request continues has ended. */
     const struct hf_engine_source *after_transaction;
     bool (*should_stop)(void *data); /* polled between statements, and about every 20 microseconds within one */

@@ -396,6 +396,10 @@ static int execute(struct run *r, struct statement *s)
         e->open_summary.bytes.len + e->committed_summary.bytes.len > HF_SUMMARY_BYTES_MAX)
         return fail(r, SQLITE_TOOBIG, "the statements that change the schema exceed 64 MiB; split the work");
     rc = statement_bind(s->stmt, s->step->args, &r->message);
+    if (rc == SQLITE_OK && (r->flags & HF_PIPELINE_UNTYPED) && e->caller.has_number_level &&
+        !(s->flags & HF_RESULT_EXPLAIN)) /* the schema of an open transaction may be rolled back */
+        rc = statement_check_words(s->is_cached && !hf_engine_in_transaction(e) ? &e->cache : NULL, s->stmt,
+                                   s->step->args, &r->message);
     if (rc == SQLITE_RANGE)
         r->code = HF_SQL_ARGS_INVALID;
     if (rc != SQLITE_OK)

@@ -3,6 +3,8 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/util.h"
+#include "engine/comparisons.h"
 #include "pipeline/pipeline.h"
 
 #define CACHE_COUNT_MAX     256u
@@ -37,6 +39,15 @@ static void skip_blanks(struct hf_reader *r)
             return;
         }
     }
+}
+
+static struct hf_reader first_statement(struct hf_slice sql)
+{
+    struct hf_reader r = hf_reader(sql);
+
+    for (skip_blanks(&r); r.p != r.end && *r.p == ';'; skip_blanks(&r))
+        r.p++;
+    return r;
 }
 
 static bool is_word_byte(uint8_t c)
@@ -85,11 +96,9 @@ enum statement_kind statement_kind(struct hf_slice sql)
         {"release", STATEMENT_SAVEPOINT}, {"pragma", STATEMENT_PRAGMA},     {"explain", STATEMENT_PRAGMA},
         {"vacuum", STATEMENT_VACUUM},     {"analyze", STATEMENT_ANALYZE},
     };
-    struct hf_reader r = hf_reader(sql);
+    struct hf_reader r = first_statement(sql);
     struct hf_slice word;
 
-    for (skip_blanks(&r); r.p != r.end && *r.p == ';'; skip_blanks(&r))
-        r.p++;
     if (r.p == r.end)
         return STATEMENT_NONE;
     word = next_word(&r);
@@ -109,12 +118,9 @@ enum statement_kind statement_kind(struct hf_slice sql)
 
 bool statement_removes(struct hf_slice sql)
 {
-    struct hf_reader r = hf_reader(sql);
-    struct hf_slice word;
+    struct hf_reader r = first_statement(sql);
+    struct hf_slice word = next_word(&r);
 
-    for (skip_blanks(&r); r.p != r.end && *r.p == ';'; skip_blanks(&r))
-        r.p++;
-    word = next_word(&r);
     return hf_slice_is(word, "delete") || hf_slice_is(word, "drop");
 }
 
@@ -124,6 +130,7 @@ struct cached_statement {
     struct hf_table_link link;
     struct hf_list_node in_order;
     sqlite3_stmt *stmt;
+    bool *is_compared; /* from comparisons_find, or NULL until it is needed */
     size_t bytes, len;
     uint8_t sql[];
 };
@@ -145,6 +152,7 @@ static void evict(struct statement_cache *cache, size_t count_max, size_t bytes_
 {
     HF_LIST_EACH_SAFE (struct cached_statement, s, &cache->order, in_order) {
         sqlite3_stmt *stmt = s->stmt;
+        bool *is_compared = s->is_compared;
 
         if (cache->table.n <= count_max && cache->bytes <= bytes_max)
             break;
@@ -153,6 +161,7 @@ static void evict(struct statement_cache *cache, size_t count_max, size_t bytes_
         cache->bytes -= s->bytes;
         hf_free(s);
         sqlite3_finalize(stmt);
+        sqlite3_free(is_compared);
     }
 }
 
@@ -169,6 +178,7 @@ bool statement_keep(struct statement_cache *cache, struct hf_slice sql, enum sta
     evict(cache, CACHE_COUNT_MAX - 1, CACHE_BYTES_MAX - bytes);
     s = hf_malloc(sizeof *s + sql.len);
     s->stmt = stmt;
+    s->is_compared = NULL;
     s->bytes = bytes;
     s->len = sql.len;
     memcpy(s->sql, sql.ptr, sql.len);
@@ -186,8 +196,10 @@ void statement_clear(struct statement_cache *cache)
 
 void statement_abandon(struct statement_cache *cache)
 {
-    HF_LIST_EACH (struct cached_statement, s, &cache->order, in_order)
+    HF_LIST_EACH (struct cached_statement, s, &cache->order, in_order) {
         s->stmt = NULL;
+        s->is_compared = NULL;
+    }
     statement_clear(cache);
 }
 
@@ -287,4 +299,44 @@ int statement_bind(sqlite3_stmt *stmt, struct hf_slice args, struct hf_buf *erro
         return SQLITE_RANGE;
     }
     return has_names ? bind_names(stmt, args, n_positions, error) : SQLITE_OK;
+}
+
+static int refuse_word(struct hf_slice args, int number, const bool *is_compared, struct hf_buf *error)
+{
+    struct hf_reader r = hf_reader(args);
+    struct hf_sql_value value;
+    struct hf_slice name;
+
+    hf_buf_printf(error,
+                  "argument %d looks like a number, but no column gives it a type where it is compared; put TYPES ",
+                  number);
+    for (int i = 0; hf_sql_arg_next(&r, &name, &value); i += name.len == 0) {
+        bool is_number = name.len == 0 && is_compared[i] && hf_sql_looks_like_number(value.bytes);
+
+        hf_buf_put_u8(error, !is_number ? 't' : hf_parse_int64(value.bytes, &value.integer) ? 'i' : 'f');
+    }
+    hf_buf_printf(error, " before the statement (i is an integer, f a float, and t a text)");
+    return SQLITE_RANGE;
+}
+
+int statement_check_words(struct statement_cache *cache, sqlite3_stmt *stmt, struct hf_slice args, struct hf_buf *error)
+{
+    bool *own = NULL, **is_compared = &own;
+    struct hf_reader r = hf_reader(args);
+    struct hf_sql_value value;
+    struct hf_slice name;
+    int rc = SQLITE_OK;
+
+    if (cache != NULL)
+        is_compared = &HF_LIST_LAST(struct cached_statement, &cache->order, in_order)->is_compared;
+    for (int i = 0; rc == SQLITE_OK && hf_sql_arg_next(&r, &name, &value); i += name.len == 0) {
+        if (name.len != 0 || (*is_compared != NULL && !(*is_compared)[i]) || !hf_sql_looks_like_number(value.bytes))
+            continue;
+        if (*is_compared == NULL)
+            rc = comparisons_find(stmt, (const char *)first_statement(hf_slice_str(sqlite3_sql(stmt))).p, is_compared);
+        if (rc == SQLITE_OK && (*is_compared)[i])
+            rc = refuse_word(args, i + 1, *is_compared, error);
+    }
+    sqlite3_free(own);
+    return rc;
 }

@@ -53,5 +53,9 @@ void statement_abandon(struct statement_cache *cache);
 /* Binds the arguments of a step, which must outlive the bindings. Returns SQLite's result code; SQLITE_RANGE, with a
  * message appended to `error`, if they do not match the parameters. */
 int statement_bind(sqlite3_stmt *stmt, struct hf_slice args, struct hf_buf *error);
+/* For bound arguments that are words without types: returns SQLITE_RANGE likewise if one looks like a number and would
+ * be compared as text. `cache` is NULL unless the statement is the one that it has last returned or taken over. */
+int statement_check_words(struct statement_cache *cache, sqlite3_stmt *stmt, struct hf_slice args,
+                          struct hf_buf *error);
 
 #endif

@@ -86,5 +86,6 @@ void add_random_tests(Suite *suite);
 void add_reads_tests(Suite *suite);
 void add_temp_tests(Suite *suite);
 void add_vacuum_tests(Suite *suite);
+void add_word_tests(Suite *suite);
 
 #endif

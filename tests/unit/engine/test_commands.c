@@ -97,6 +97,18 @@ START_TEST(values_become_words)
 }
 END_TEST
 
+START_TEST(a_real_keeps_its_digits)
+{
+    static const char insert[] = "INSERT INTO hf_commands(words, arg1, arg2, arg3, arg4, arg5, arg6) VALUES "
+                                 "('[1700000000.123456]', 0.1 + 0.2, 1.0 / 3, 19.99, -2.0, 1e20, -9e999)";
+
+    if (sqlite3_libversion_number() < 3047000)
+        EXPECT(commands_of(insert), "1700000000.12346,0.3,0.333333333333333,19.99,-2.0,1.0e+20,-Inf;");
+    fx.caller.has_number_level = true;
+    EXPECT(commands_of(insert), "1700000000.123456,0.30000000000000004,0.3333333333333333,19.99,-2.0,1.0e+20,-Inf;");
+}
+END_TEST
+
 START_TEST(the_number_of_commands_is_limited)
 {
     _Static_assert(COMMANDS_MAX == 100000, "the statement has one more");
@@ -133,6 +145,7 @@ void add_command_tests(Suite *suite)
     tcase_set_timeout(c, 100);
     tcase_add_loop_test(c, commands_follow_their_transaction, 0, sizeof transactions / sizeof transactions[0]);
     tcase_add_test(c, values_become_words);
+    tcase_add_test(c, a_real_keeps_its_digits);
     tcase_add_test(c, the_number_of_commands_is_limited);
     tcase_add_test(c, nothing_hides_the_table);
     tcase_add_test(c, an_export_with_such_a_trigger_opens);

@@ -492,6 +492,7 @@ int main(void)
     add_reads_tests(suite);
     add_temp_tests(suite);
     add_vacuum_tests(suite);
+    add_word_tests(suite);
     add_malformed_tests(suite);
     add_preemption_tests(suite);
     srunner_run_all(runner, CK_NORMAL);
