@@ -188,6 +188,8 @@ def check_commands(c, conn):
                   ("HF.TXN", "THEN", 0), ("SET", "k"), ("SET", "k", "v", "EX", 0), ()):
         fails(conn, "SQLITE_ERROR hf_commands: ", *command(*words))
 
+    fails(conn, "ERR a key is NULL", "SQL.EXEC", "INSERT INTO hf_commands VALUES (json_array('INCR', 'n:' || NULL))")
+
     conn.call("ACL", "SETUSER", "clerk", "on", ">secret", "+@all", "~table:*", "~orders", "~topic:*", "~data")
     clerk = c.followers()[0].conn()
     clerk.call("AUTH", "clerk", "secret")

@@ -189,6 +189,15 @@ static bool may_use_slot(struct batch *b, const struct hf_command *row, const st
     return !b->confinement.has_failed;
 }
 
+/* NULL becomes an empty word, so a key that is computed from one would silently be the same for all rows. */
+static bool has_empty_key(const struct batch *b, const struct hf_command *row, const struct hf_args *words)
+{
+    for (uint32_t at = 0; b->plan.level_max >= HF_LEVEL_NUMBERS && hf_command_next_key(row, words, &at);)
+        if (words->at[at].len == 0)
+            return true;
+    return false;
+}
+
 /* Returns the row with its plan, or NULL with the error in b->reply. */
 static const struct hf_command *admit(struct batch *b, const struct hf_args *words)
 {
@@ -200,6 +209,8 @@ static const struct hf_command *admit(struct batch *b, const struct hf_args *wor
         hf_buf_move(&b->reply.buf, &b->plan.refusal.buf);
     else if (lacks_level(row, &b->plan, b->plan.level_max, &b->reply))
         return NULL;
+    else if (has_empty_key(b, row, words))
+        hf_reply_error(&b->reply, "ERR a key is NULL or empty");
     else if (hf_realm_forbids(b->store, row))
         hf_realm_refuse_row(row, &b->reply);
     else if (b->user != NULL && hf_acl_check(b->user, row, words, &refusal) != HF_ACL_ALLOWED)
