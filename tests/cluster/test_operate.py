@@ -143,16 +143,18 @@ def test_broken_stream_goes_on_where_it_stood():
         cut_journals(c)
         before = generation(behind)
         behind.start()
-        wait_for("some of the copy to be there",
-                 lambda: any(int(r["done_bytes"]) > 4 << 20 for r in copies(behind).values()))
+        wait_for("the copy to begin", lambda: any(int(r["done_bytes"]) for r in copies(behind).values()))
         source = c.leader()
-        said = source.log_size()
         shown = tool("status", *at(source))[1]
         line = rf"copy of the state from node {source.number} to node {behind.number}: \w+, \d+ %"
         assert re.search(line, shown), shown
         shown = json.loads(tool("status", *at(source), "--json")[1])
         assert any(copy["member"] == source.number and copy["direction"] == "in"
                    for n in shown["nodes"] if n["id"] == behind.number for copy in n["copies"]), shown
+        # The break follows at once, because the source may replace its copy with a newer one.
+        wait_for("some of the copy to be there",
+                 lambda: any(int(r["done_bytes"]) > 4 << 20 for r in copies(behind).values()))
+        said = source.log_size()
         relays.broken = {(source.number, behind.number), (behind.number, source.number)}
         wait_for("the streams to break", lambda: "transfer interrupted" in source.log_since(said))
         relays.heal()
