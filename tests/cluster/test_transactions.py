@@ -11,7 +11,7 @@ import tempfile
 import threading
 import time
 
-from harness import PATIENCE, Cluster, Conn, ReplyError, Skip, free_ports, run_tests, shared, wait_for
+from harness import PATIENCE, Cluster, Conn, ReplyError, Skip, free_ports, run_tests, shared, tool, wait_for
 from replies import pipeline
 
 ACCOUNTS = 8
@@ -120,15 +120,88 @@ def test_answers_are_those_of_redis():
             redis.wait()
 
 
-def test_an_absent_key_has_one_version():
-    """Other than in Redis: what was made and deleted again in between is as absent as before."""
+def breaks_watch(conn, *commands, key="k"):
+    replies = pipeline(conn, ("WATCH", key), *commands, ("MULTI",), ("EXEC",))
+    assert replies[0] == "OK" and replies[-1] in (None, []), replies
+    return replies[-1] is None
+
+
+def test_watch_sees_a_key_that_came_and_went():
+    script = "redis.call('SET', 'k', 1) redis.call('DEL', 'k')"
     with Cluster(3) as c:
+        conn = c.followers()[0].conn()
+        for end in ("DEL", "k"), ("RENAME", "k", "other"), ("MOVE", "k", 1), ("FLUSHDB",), ("FLUSHALL",):
+            assert breaks_watch(conn, ("SET", "k", 1), end), end
+        assert breaks_watch(conn, ("RPUSH", "k", 1), ("LPOP", "k"))
+        assert breaks_watch(conn, ("EVAL", script, 0))
+        assert not breaks_watch(conn, ("EVAL", script + " error('undone')", 0))
+        assert not breaks_watch(conn, ("DEL", "k"), ("SELECT", 1), ("SET", "k", 1), ("DEL", "k"), ("SELECT", 0))
+        for value in None, "here":
+            pipeline(conn, ("SELECT", 1), ("SET", "k", "there"), ("SELECT", 0), *[("SET", "k", value)] * bool(value))
+            assert breaks_watch(conn, ("SWAPDB", 0, 1), ("SWAPDB", 0, 1))
+            assert not breaks_watch(conn, ("SWAPDB", 1, 2), ("SWAPDB", 1, 2))
+
+        pipeline(conn, ("DEL", "k"), ("WATCH", "k"), ("SET", "k", 1, "PX", 1))
+        wait_for("the expiry", lambda: not conn.call("EXISTS", "k"))
+        assert transaction(conn) is None
+        c.same_digest()
+
+
+def test_watch_of_an_absent_key_ignores_other_deletions():
+    old, new = ([f"{kind}{i}" for i in range(n)] for kind, n in (("old", 40000), ("new", 1000)))
+    with Cluster(1) as c:
         conn = c.nodes[0].conn()
-        pipeline(conn, ("WATCH", "none"), ("SET", "none", 1), ("DEL", "none"))
-        assert transaction(conn, ("SET", "none", 2)) == ["OK"]
-        pipeline(conn, ("WATCH", "none"), ("DEL", "none"), ("SET", "none", 2))
-        assert transaction(conn, ("SET", "none", 3)) is None
-        conn.close()
+        conn.call("MSET", *(word for key in old for word in (key, 1)))
+        watchers = [c.nodes[0].conn() for _ in range(50)]
+        for i, watcher in enumerate(watchers):
+            watcher.call("WATCH", f"absent{i}")
+        pipeline(conn, ("DEL", *old), *[("MSET", *(word for key in new for word in (key, 1))), ("DEL", *new)] * 5)
+        # Each fails with a probability of 1 in 2,000.
+        assert sum(transaction(watcher) is None for watcher in watchers) <= 3
+
+
+def test_watch_sees_a_field_that_expired():
+    with Cluster(1) as c:
+        conn = c.nodes[0].conn()
+        # Fields that are due earlier delay the removal of the watched one by some entries.
+        for backlog in 1, 5000:
+            conn.call("HSET", "k", "short", 1, "long", 2)
+            conn.call("HSET", "busy", *range(2 * backlog))
+            while True:  # until WATCH precedes the expiry
+                pipeline(conn, ("UNWATCH",), ("HSET", "k", "short", 1))
+                version = conn.call("HF.TXN", "THEN", 2, 5 + backlog, "HPEXPIRE", "busy", 200, "FIELDS", backlog,
+                                    *range(0, 2 * backlog, 2), 6, "HPEXPIRE", "k", 200, "FIELDS", 1, "short")[2]
+                if pipeline(conn, ("WATCH", "k"), ("HEXISTS", "k", "short"))[1]:
+                    break
+            wait_for("the expiry", lambda: not conn.call("HEXISTS", "k", "short"))
+            assert transaction(conn) is None
+            assert conn.call("HF.TXN", "IF", 1, "VERSION", "k", "=", version, "THEN", 0)[0] == 0
+
+
+def test_watch_of_an_absent_key_survives_restarts_and_copies():
+    """The watchers' node stays. The others decide from their files: one from its own, and one from a copy."""
+    with Cluster(3, room=1) as c:
+        home, restarted = c.followers()
+        watchers = {(key, node): home.conn() for key in ("went", "never") for node in ("restarted", "copy")}
+        for (key, _), conn in watchers.items():
+            conn.call("WATCH", key)
+        pipeline(home.conn(), ("SET", "went", 1), ("DEL", "went"))
+        c.same_digest()
+        assert restarted.stop() == 0
+        restarted.start()
+        lost = next(node for node in c.nodes if node not in (home, restarted))
+        c.settle()
+        lost.kill()
+        assert tool("repair", "--dir", lost.dir, "--from-peers", "--yes")[0] == 0
+        lost.start()
+        c.settle()
+        for name, node in ("restarted", restarted), ("copy", lost):
+            if c.leader() is not node:
+                c.leader().call("HF.TRANSFER", node.name)
+            c.settle()
+            assert transaction(watchers["went", name], ("INCR", "wrong")) is None
+            assert transaction(watchers["never", name], ("INCR", name)) == [1]
+        c.same_digest()
 
 
 def test_a_transaction_is_one_write():

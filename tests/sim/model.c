@@ -551,10 +551,12 @@ bool hf_model_read(struct hf_model *m, uint64_t index, const struct hf_args *arg
     } else if (is_word(args, 0, "TYPE")) {
         hf_reply_status(out, type_name(r));
     } else if (is_word(args, 0, "_versions")) {
+        uint64_t absent = m->redis_8_index != 0 && index >= m->redis_8_index ? UINT64_C(1) << 62 | index : 0;
+
         hf_reply_array(out, args->n - 1);
         for (uint32_t i = 1; i < args->n; i++) {
             r = hf_model_row_at(m, args->at[i], index);
-            hf_reply_int(out, r ? (int64_t)r->version : 0);
+            hf_reply_int(out, (int64_t)(r ? r->version : absent));
         }
     } else if ((is_word(args, 0, "HF.LEASE") || is_word(args, 0, "HF.SESSION")) && is_word(args, 1, "INFO")) {
         read_thing(m, is_word(args, 0, "HF.LEASE"), id_of(args->at[2]), index, out);

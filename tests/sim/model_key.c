@@ -274,9 +274,16 @@ static bool expire_field(struct hf_model *m)
             first_field = field;
         }
     }
-    if (first)
-        hf_model_remove_field(m, first, first_field);
-    return first != NULL;
+    if (!first)
+        return false;
+    if (m->level >= HF_LEVEL_REDIS_8) {
+        struct model_row row = *last_row(first->key);
+
+        row.version = m->revision | 0xffff;
+        hf_model_put(m, name_of(first->key), &row, hf_slice(NULL, 0));
+    }
+    hf_model_remove_field(m, first, first_field);
+    return true;
 }
 
 void hf_model_expire(struct hf_model *m)

@@ -589,6 +589,8 @@ void hf_model_run(struct hf_model *m, uint16_t op, struct hf_slice payload, stru
     case HF_OP_LEVEL: {
         uint32_t level = hf_read_u32(&in);
 
+        if (level >= HF_LEVEL_REDIS_8 && m->redis_8_index == 0)
+            m->redis_8_index = m->revision >> 16;
         m->level = level > m->level ? level : m->level;
         hf_reply_int(out, m->level);
         break;

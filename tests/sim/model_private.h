@@ -109,7 +109,8 @@ struct hf_model {
     size_t n_mortals, mortals_cap;
     struct model_hash *hashes;
     uint32_t level;
-    uint64_t key_seed; /* determines the iteration order of hash fields */
+    uint64_t redis_8_index; /* of the entry that raised it to HF_LEVEL_REDIS_8; 0 = none */
+    uint64_t key_seed;      /* determines the iteration order of hash fields */
     struct hf_model_command *by_sum[MODEL_BUCKETS];
     bool is_sharded;
     uint32_t shard;

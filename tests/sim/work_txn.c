@@ -219,14 +219,18 @@ static void on_list_version(struct sim *s, struct request *r, enum answer answer
 {
     struct client *c = r->client;
     struct hf_reader in = hf_reader(reply);
+    uint64_t version;
     char text[128];
 
     if (answer != ANSWER_GIVEN || c->n_busy > 0 || !c->lane || s->is_ending)
         return;
     hf_read_bytes(&in, 1 + 4 + 1);
+    version = hf_read_u64(&in);
+    if (version >> 62 != 0) /* absent; the model cannot predict the needless failures of that form */
+        version = 0;
     /* At once: what else this connection sends comes behind it. */
     snprintf(text, sizeof text, "_exec 1 l%u %" PRIu64 " 3 APPEND l%u w%" PRIu64 ", 2 GET l%u", (unsigned)r->args[0],
-             hf_read_u64(&in), (unsigned)r->args[0], ++s->next_value, (unsigned)r->args[0]);
+             version, (unsigned)r->args[0], ++s->next_value, (unsigned)r->args[0]);
     hf_sim_send(s, c, text, HF_READ_LINEARIZABLE, 0, on_nothing);
 }
 

@@ -24,7 +24,9 @@
 #define HF_COMMAND_EXEC     "_exec"
 #define HF_TXN_COMMANDS_MAX 65535u /* per EXEC, or in both branches of an HF.TXN together */
 #define HF_TXN_COMPARES_MAX 65535u /* comparisons per HF.TXN; watched keys per EXEC */
-/* READ: "_versions" key...: an array of the keys' versions, 0 for one that is absent (WATCH). */
+/* READ: "_versions" key...: an array of the keys' versions (WATCH). An absent key has HF_WATCHED_ABSENT plus the index
+ * of the state, or 0 below HF_LEVEL_REDIS_8. */
 #define HF_COMMAND_VERSIONS "_versions"
+#define HF_WATCHED_ABSENT   (UINT64_C(1) << 62)
 
 #endif

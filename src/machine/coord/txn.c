@@ -33,6 +33,9 @@
 #include "command/shortage.h"
 #include "command/stored_map.h"
 #include "coord/coord.h"
+#include "store/deletions.h"
+#include "store/hold.h"
+#include "store/items.h"
 #include "store/long.h"
 #include "store/size.h"
 #include "types/decimal.h"
@@ -478,11 +481,44 @@ static void visit_exec(const struct hf_args *args, const struct hf_inside *insid
     (void)visit_commands(&c, HF_TXN_COMMANDS_MAX, inside);
 }
 
+/* The earliest expiry of a field of this key; 0 = none. */
+static int64_t field_due_ms(struct hf_store *s, struct hf_slice key, const struct hf_row *row)
+{
+    struct hf_items_info info;
+
+    if (row->type != HF_TYPE_HASH || hf_store_level(s) < HF_LEVEL_REDIS_8 || !hf_store_items_info(s, key, &info))
+        return 0;
+    return info.due_ms;
+}
+
+/* An expired field changes the version at once, although it may be removed only by a later entry. */
 static uint64_t version_of(struct hf_apply_ctx *cx, struct hf_slice key)
 {
     struct hf_row row;
+    int64_t due_ms;
 
-    return hf_store_peek(cx->store, key, &row) ? row.version : 0;
+    if (!hf_store_peek(cx->store, key, &row))
+        return 0;
+    due_ms = field_due_ms(cx->store, key, &row);
+    return due_ms != 0 && hf_store_is_overdue(cx->store, due_ms) ? HF_EXPIRY_VERSION(cx->revision >> 16) : row.version;
+}
+
+/* SWAPDB changes no version, so WATCH counts it as a write of every key. */
+static uint64_t watched_version(const struct hf_store *s, uint64_t version)
+{
+    uint64_t replaced = hf_store_last_replaced(s) << 16;
+
+    return version != 0 && version < replaced ? replaced : version;
+}
+
+/* `watched` is from read_versions. */
+static bool has_changed(struct hf_apply_ctx *cx, struct hf_slice key, uint64_t watched)
+{
+    uint64_t version = version_of(cx, key), index = watched & ~HF_WATCHED_ABSENT;
+
+    if (index == watched)
+        return watched != watched_version(cx->store, version);
+    return version != 0 || hf_store_last_written(cx->store, key) > index || hf_store_last_replaced(cx->store) > index;
 }
 
 static void apply_exec(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
@@ -494,7 +530,7 @@ static void apply_exec(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         struct hf_slice key = hf_read_slice(in);
         uint64_t version = hf_read_u64(in);
 
-        is_unchanged = is_unchanged && version == version_of(cx, key);
+        is_unchanged = is_unchanged && !has_changed(cx, key, version);
     }
     if (in->failed)
         return;
@@ -520,12 +556,20 @@ static void visit_versions(const struct hf_args *args, const struct hf_inside *i
 
 static void read_versions(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    struct hf_row row;
+    uint64_t absent =
+        hf_store_level(cx->store) >= HF_LEVEL_REDIS_8 ? HF_WATCHED_ABSENT | hf_store_meta(cx->store)->applied_index : 0;
 
     hf_reply_array(out, args->n - 1);
     cx->is_passive = true;
-    for (uint32_t i = 1; i < args->n; i++)
-        hf_reply_int(out, hf_read_peek(cx, args->at[i], &row) ? (int64_t)row.version : 0);
+    for (uint32_t i = 1; i < args->n; i++) {
+        struct hf_row row;
+        bool is_there = hf_read_peek(cx, args->at[i], &row);
+        int64_t due_ms = is_there ? field_due_ms(cx->store, args->at[i], &row) : 0;
+
+        if (!hf_store_is_overdue(cx->store, due_ms)) /* a field that is due by the clock expires before the WATCH */
+            (void)hf_read_is_due(cx, due_ms);
+        hf_reply_int(out, (int64_t)(is_there ? watched_version(cx->store, row.version) : absent));
+    }
 }
 
 /* ---- HF.TXN -------------------------------------------------------------------------------------- */

@@ -76,6 +76,7 @@ static const char *const stmt_sql[STMT_N] = {
     [STMT_DATABASE_PUT] = "INSERT OR REPLACE INTO databases (id, key_count, expiring_count, digest) "
                           "VALUES (?1, ?2, ?3, ?4)",
     [STMT_SIZE_PUT] = "INSERT OR REPLACE INTO sizes (id, bytes, unmeasured) VALUES (?1, ?2, ?3)",
+    [STMT_DELETIONS_PUT] = "INSERT OR REPLACE INTO deletions (id, bytes) VALUES (?1, ?2)",
     [STMT_PAGE_PUT] = "INSERT INTO pages (id, version, bytes) VALUES (?1, ?2, ?3) "
                       "ON CONFLICT (id) DO UPDATE SET version = ?2, bytes = ?3",
     [STMT_LEASE_PUT] = "INSERT OR REPLACE INTO leases (id, ttl_ms, expires_at, key_count) VALUES (?1, ?2, ?3, ?4)",

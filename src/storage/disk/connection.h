@@ -56,6 +56,7 @@ enum stmt {
     STMT_SUBSCRIBERS_DROP,   /* node */
     STMT_DATABASE_PUT,
     STMT_SIZE_PUT,
+    STMT_DELETIONS_PUT,
     STMT_PAGE_PUT, /* id, version, bytes */
     STMT_LEASE_PUT,
     STMT_LEASE_DELETE,

@@ -95,6 +95,9 @@ static const char later_sql[] = "CREATE TABLE IF NOT EXISTS settings ("
                                 "id INTEGER PRIMARY KEY, "
                                 "bytes INTEGER NOT NULL, "
                                 "unmeasured INTEGER NOT NULL) STRICT;"
+                                "CREATE TABLE IF NOT EXISTS deletions ("
+                                "id INTEGER PRIMARY KEY, "
+                                "bytes BLOB NOT NULL) STRICT;"
                                 "CREATE TABLE IF NOT EXISTS pages ("
                                 "id INTEGER PRIMARY KEY, "
                                 "version INTEGER NOT NULL, "
@@ -109,8 +112,8 @@ static const char later_sql[] = "CREATE TABLE IF NOT EXISTS settings ("
 static const char count_later_sql[] = "SELECT count(*) FROM sqlite_schema WHERE name IN "
                                       "('settings', 'leases', 'sessions', 'results', 'nodes', 'dropped', 'due', "
                                       "'databases', 'scripts', 'subscribers', 'keys_by_lease', 'sizes', 'pages', "
-                                      "'runs', 'run_blocks')";
-#define LATER_N 15
+                                      "'runs', 'run_blocks', 'deletions')";
+#define LATER_N 16
 
 static int set_wal(sqlite3 *db, bool *is_wal)
 {

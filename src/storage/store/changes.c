@@ -89,6 +89,7 @@ void changes_note_all(struct hf_store *s, unsigned database)
 {
     struct changes *c = &s->changes;
 
+    deletions_note_database(s, database);
     if (!c->is_on || c->is_paused)
         return;
     append(c, s->realms.entered, database, hf_slice(NULL, 0))->is_all = true;

@@ -105,6 +105,8 @@ static void swap_places(struct hf_store *s, unsigned a, unsigned b)
 {
     uint8_t place = s->places.of[a];
 
+    deletions_note_database(s, a); /* the hashes of their keys change */
+    deletions_note_database(s, b);
     s->places.of[a] = s->places.of[b];
     s->places.of[b] = place;
 }

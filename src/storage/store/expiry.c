@@ -536,8 +536,8 @@ static struct row *first_due(struct hf_store *s, struct due_index *x, const stru
     return s->err == 0 ? r : NULL;
 }
 
-/* Deletes keys that have an expiry of their own, or items. An expired item was already invisible, so its key keeps its
- * version. Only with turns can that key have expired too; it is then deleted instead. */
+/* Deletes keys that have an expiry of their own, or items. Only with turns can the key of an item have expired too; it
+ * is then deleted instead. */
 static unsigned expire_rows(struct hf_store *s, struct due_index *x, bool is_held, unsigned n_max)
 {
     struct round round = {0};

@@ -83,6 +83,7 @@ void generation_freeze_tables(struct hf_store *s)
     sessions_freeze(s);
     freeze_databases(s);
     size_freeze(s);
+    deletions_freeze(s);
     expiry_freeze_cursor(s);
     pages_freeze_head(s);
 }

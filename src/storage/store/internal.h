@@ -18,6 +18,7 @@
  *   size.c         the size of keys and values
  *   grants.c       the common part of leases.c and sessions.c
  *   changes.c      the record of changed keys; watch.c reports changes of the small tables
+ *   deletions.c    what WATCH must know of deleted keys
  *   visit.c        scans, random keys, the full digest
  *   sample.c       candidates for eviction; usage.c records the use of keys
  *   pause.c        long reads that pause for other work
@@ -105,13 +106,22 @@ struct before {
     struct before *outer;           /* owned; NULL = this is the only one */
     uint32_t mark;                  /* undo.mark while it is the innermost */
     uint32_t n_rows, n_broker_rows; /* in undo.rows; they belong to outer savepoints */
-    size_t steps_len, broker_steps_len;
+    size_t steps_len, broker_steps_len, deletions_len;
     uint32_t n_changes, n_page_steps, n_page_notes;
     uint64_t next_dropped, nodes_made;
     struct page_head page_head;
     struct places places;
     struct hf_buf granted; /* id, ttl, expiry and realm of leases before each change; expiry 0 = not live */
     struct flushed flushed;
+};
+
+#define LEVEL_OF_DELETIONS 9u /* HF_LEVEL_REDIS_8 */
+#define DELETION_BLOCKS    600u
+struct deletions {
+    bool is_on;                       /* this entry began at LEVEL_OF_DELETIONS */
+    uint8_t *cells;                   /* NULL = all are 0 */
+    struct hf_buf undo;               /* offset and bytes of the cells that have changed under a savepoint */
+    bool is_changed[DELETION_BLOCKS]; /* since the last freeze */
 };
 
 /* The keys to prefetch, and the result of the last prefetch. */
@@ -243,6 +253,7 @@ struct hf_store {
     struct filter filter;
     struct store_runs runs;
     struct changes changes;
+    struct deletions deletions;
     const struct hf_store_watch *watch; /* borrowed; may be NULL */
     struct hf_usage *usage;             /* borrowed; may be NULL */
     struct hf_pauses *pauses;           /* of the running read; NULL = none */
@@ -430,6 +441,14 @@ void changes_note_all(struct hf_store *s, unsigned database);
 /* Discards all records except the first n. */
 void changes_forget(struct changes *c, uint32_t n);
 void changes_free(struct changes *c);
+
+/* deletions.c. The first function requires s->deletions.is_on. `database` is a number, in the entered realm. */
+void deletions_note_key(struct hf_store *s, const struct row *r);
+void deletions_note_database(struct hf_store *s, unsigned database);
+void deletions_undo(struct deletions *d, size_t len);
+void deletions_freeze(struct hf_store *s);
+int deletions_load(const struct refusal *r, struct hf_store *s);
+void deletions_free(struct deletions *d);
 
 /* usage.c: like changes_note. Requires s->usage. */
 void usage_note_change(struct hf_store *s, const struct row *r, bool is_gone);
@@ -705,6 +724,8 @@ static inline void store_erase(struct hf_store *s, struct cell *cell)
 {
     if (row_is_in_realm(cell->row))
         realms_note_key(s, row_key(cell->row), false);
+    if (s->deletions.is_on)
+        deletions_note_key(s, cell->row);
     cache_erase(store_cache_at(s, hash_database(cell->hash)), cell);
 }
 /* For reading only, and for a caller's key: a large string may be returned in s->loaded. */

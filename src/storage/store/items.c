@@ -2,6 +2,7 @@
 #include "store/internal.h"
 
 #include "base/mem.h"
+#include "store/deletions.h"
 
 #include <string.h>
 
@@ -615,7 +616,7 @@ bool items_remove_due(struct hf_store *s, struct row *root)
     s->selected = hash_database(root->hash);
     is_found = tree_find_due(s, root, &p);
     if (is_found)
-        remove_item(s, &p, row_version(root));
+        remove_item(s, &p, s->deletions.is_on ? HF_EXPIRY_VERSION(s->meta.applied_index + 1) : row_version(root));
     s->selected = selected;
     return is_found && s->err == 0;
 }

@@ -80,6 +80,8 @@ static int read_databases(const struct refusal *r, struct hf_store *s)
         s->digest[i] -= s->databases[HF_DATABASE_BROKER].digest[i];
     if (err == 0)
         err = expiry_load_cursor(r, s);
+    if (err == 0)
+        err = deletions_load(r, s);
     return err == 0 ? size_load(r, s) : err;
 }
 
@@ -190,6 +192,7 @@ static void release(struct hf_store *s)
     ahead_free(s);
     filter_free(&s->filter);
     changes_free(&s->changes);
+    deletions_free(&s->deletions);
     meter_free(&s->meter);
     hf_buf_free(&s->brief.used);
     realms_free(&s->realms);

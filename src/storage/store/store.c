@@ -173,6 +173,7 @@ void hf_store_begin(struct hf_store *s, uint64_t index, uint64_t term, int64_t s
     s->in_entry = true;
     s->expiries_set = 0;
     s->takes_turns = store_has_realms(s) && hf_store_level(s) >= LEVEL_OF_TURNS;
+    s->deletions.is_on = s->deletions.is_on || hf_store_level(s) >= LEVEL_OF_DELETIONS; /* a level never falls */
     s->meta.applied_term = term;
     if (stamp_ms > s->meta.log_time_ms) {
         s->meta.log_time_ms = stamp_ms;
@@ -540,7 +541,7 @@ void hf_store_clear(struct hf_store *s)
     meter_forget_keys(&s->meter); /* their rows stay in memory */
     pauses_touch_id(s, NOTED_ROOT);
     for (unsigned i = 0; i < HF_DATABASES_MAX; i++)
-        if (s->changes.is_on && hf_store_count_in(s, i, NULL) != 0)
+        if (hf_store_count_in(s, i, NULL) != 0)
             changes_note_all(s, i);
     /* The rows are freed later; frozen ones are freed with the writer's generation. */
     old = hf_malloc(sizeof *old);

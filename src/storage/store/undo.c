@@ -107,6 +107,7 @@ static void pop(struct hf_store *s)
     } else {
         free_rows(&s->cache.undo);
         free_rows(&s->broker.undo);
+        hf_buf_free(&s->deletions.undo);
         store_limit_old_caches(s);
     }
 }
@@ -141,6 +142,7 @@ void hf_store_save(struct hf_store *s)
                                 .n_broker_rows = s->broker.undo.n,
                                 .steps_len = s->dropped_steps.len,
                                 .broker_steps_len = s->broker_steps.len,
+                                .deletions_len = s->deletions.undo.len,
                                 .n_changes = s->changes.n,
                                 .next_dropped = s->next_dropped,
                                 .nodes_made = s->nodes_made,
@@ -323,6 +325,7 @@ void hf_store_undo(struct hf_store *s)
         if (s->realms.is_used)
             realms_undone(s);
         changes_forget(&s->changes, s->before.n_changes);
+        deletions_undo(&s->deletions, s->before.deletions_len);
     }
     meter_enforce(s);
     pop(s);

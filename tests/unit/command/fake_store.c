@@ -1,5 +1,6 @@
 /* fake_store.c: implements store.h on a sorted array. This is the reference model for the real store and the command
  * handlers, simple enough to verify by reading. It implements only what commands use. */
+#include "store/deletions.h"
 #include "store/hold.h"
 #include "store/items.h"
 #include "store/long.h"
@@ -49,7 +50,7 @@ struct savepoint {
     struct savepoint *outer;
     struct shelf rows[HF_DATABASE_BROKER + 1]; /* copies */
     struct fake_lease *leases;
-    size_t n_leases;
+    size_t n_leases, graves_len;
 };
 
 struct hf_store {
@@ -67,7 +68,9 @@ struct hf_store {
     size_t n_scripts;
     struct savepoint *saved; /* the innermost */
     struct hf_store_meta meta;
-    struct hf_buf lent; /* what get and random lend: overwritten by every call, so that a late use is seen */
+    struct hf_buf lent;   /* what get and random lend: overwritten by every call, so that a late use is seen */
+    struct hf_buf graves; /* of each removed row: database, version, key */
+    uint64_t swapped[HF_DATABASES_MAX];
     bool is_applying;
 };
 
@@ -102,6 +105,9 @@ static void remove_item(struct fake_row *r, size_t i)
 
 static void remove_at(struct hf_store *s, size_t i)
 {
+    hf_buf_put_u8(&s->graves, (uint8_t)s->selected);
+    hf_buf_put_u64(&s->graves, s->rows[i].row.version);
+    hf_buf_put_slice(&s->graves, s->rows[i].key);
     while (s->rows[i].n_items > 0)
         remove_item(&s->rows[i], s->rows[i].n_items - 1);
     hf_free(s->rows[i].items);
@@ -168,7 +174,7 @@ void hf_store_save(struct hf_store *s)
 {
     unsigned before = s->selected;
 
-    s->saved = hf_memdup(&(struct savepoint){.outer = s->saved}, sizeof *s->saved);
+    s->saved = hf_memdup(&(struct savepoint){.outer = s->saved, .graves_len = s->graves.len}, sizeof *s->saved);
     for (unsigned i = 0; i <= HF_DATABASE_BROKER; i++) {
         hf_store_select(s, i);
         s->saved->rows[i] = (struct shelf){hf_malloc((s->n + 1) * sizeof(s->rows[0])), s->n};
@@ -198,6 +204,7 @@ void hf_store_undo(struct hf_store *s)
     hf_free(s->leases);
     s->leases = s->saved->leases;
     s->n_leases = s->saved->n_leases;
+    s->graves.len = s->saved->graves_len;
     end_savepoint(s, s->saved);
 }
 
@@ -205,6 +212,7 @@ void hf_store_undo(struct hf_store *s)
 void hf_store_keep(struct hf_store *s)
 {
     unsigned before = s->selected;
+    size_t graves_len = s->graves.len;
 
     for (unsigned i = 0; i <= HF_DATABASE_BROKER; i++) {
         struct shelf now;
@@ -220,6 +228,7 @@ void hf_store_keep(struct hf_store *s)
         s->n = now.n;
     }
     hf_store_select(s, before);
+    s->graves.len = graves_len;
     hf_free(s->saved->leases);
     end_savepoint(s, s->saved);
 }
@@ -320,6 +329,7 @@ void hf_store_close(struct hf_store *s)
     hf_free(s->leases);
     hf_free(s->rows);
     hf_free(s->settings);
+    hf_buf_free(&s->graves);
     hf_free(s);
 }
 
@@ -469,6 +479,8 @@ static bool expire_item(struct hf_store *s)
     remove_item(row, at);
     if (row->n_items == 0)
         remove_at(s, (size_t)(row - s->rows));
+    else if (hf_store_level(s) >= 9)
+        row->row.version = HF_EXPIRY_VERSION(s->meta.applied_index);
     return true;
 }
 
@@ -633,6 +645,28 @@ bool hf_store_del(struct hf_store *s, struct hf_slice key)
     return !was_dead;
 }
 
+uint64_t hf_store_last_written(struct hf_store *s, struct hf_slice key)
+{
+    bool is_there;
+    size_t i = position(s, key, &is_there);
+    uint64_t last = is_there ? s->rows[i].row.version : 0;
+
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&s->graves)); hf_reader_left(&in) != 0;) {
+        unsigned database = hf_read_u8(&in);
+        uint64_t version = hf_read_u64(&in);
+
+        if (hf_slice_eq(hf_read_slice(&in), key) && database == s->selected && version > last)
+            last = version;
+    }
+    return last >> 16;
+}
+
+/* A flush leaves graves instead. */
+uint64_t hf_store_last_replaced(const struct hf_store *s)
+{
+    return s->swapped[s->selected];
+}
+
 void hf_store_clear(struct hf_store *s)
 {
     HF_ASSERT(s->is_applying);
@@ -656,6 +690,7 @@ void hf_store_swap_databases(struct hf_store *s, unsigned a, unsigned b)
 
     HF_ASSERT(s->is_applying);
     end_loans(s);
+    s->swapped[a] = s->swapped[b] = hf_store_level(s) >= 9 ? s->meta.applied_index : 0;
     hf_store_select(s, a);
     hf_store_select(s, b);
     shelf = s->others[a];
@@ -949,7 +984,7 @@ static struct fake_row *open_row(struct hf_store *s, struct hf_slice key, enum h
     struct fake_row *r;
 
     HF_ASSERT(s->is_applying);
-    HF_ASSERT(version >> 16 == s->meta.applied_index);
+    HF_ASSERT(version >> 16 == s->meta.applied_index || type == HF_TYPE_STREAM);
     if (is_there && is_dead(s, &s->rows[i])) {
         remove_at(s, i);
         is_there = false;
