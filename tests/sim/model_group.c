@@ -46,7 +46,7 @@ static void run_xgroup_create(struct hf_model *m, struct hf_reader *in, struct h
     } else {
         INSERT(st.groups, st.n_groups, st.n_groups,
                (struct model_group){.name = name, .last = flags & HF_XGROUP_LAST ? st.last : id});
-        model_stream_keep(m, key, &st);
+        model_stream_keep(m, key, &st, true);
         hf_reply_ok(out);
     }
     model_stream_free(&st);
@@ -139,7 +139,7 @@ static void run_xreadgroup(struct hf_model *m, struct hf_reader *in, struct hf_r
         hf_buf_put(&out->buf, entries.buf.data, entries.buf.len);
         hf_reply_end(out, mark, 1);
     }
-    model_stream_keep(m, key, &st);
+    model_stream_keep(m, key, &st, true);
     hf_reply_free(&entries);
     model_stream_free(&st);
 }
@@ -186,7 +186,7 @@ static void run_xclaim(struct hf_model *m, struct hf_reader *in, struct hf_reply
         n_claimed++;
     }
     hf_reply_end(out, mark, n_claimed);
-    model_stream_keep(m, key, &st);
+    model_stream_keep(m, key, &st, true);
     model_stream_free(&st);
 }
 

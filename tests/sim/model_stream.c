@@ -118,7 +118,7 @@ void model_stream_free(struct model_stream *st)
 }
 
 /* The key holds this from the present entry on, also when nothing is in it. */
-void model_stream_keep(struct hf_model *m, struct hf_slice key, const struct model_stream *st)
+void model_stream_keep(struct hf_model *m, struct hf_slice key, const struct model_stream *st, bool is_of_groups)
 {
     const struct model_row *old = hf_model_row(m, key);
     struct model_row row = {.type = HF_TYPE_STREAM, .version = m->revision};
@@ -127,6 +127,7 @@ void model_stream_keep(struct hf_model *m, struct hf_slice key, const struct mod
     if (old) {
         row.expires_at_ms = old->expires_at_ms;
         row.lease = old->lease;
+        row.version = is_of_groups && m->level >= HF_LEVEL_REDIS_8 ? old->version : row.version;
     }
     put_id(&value, st->last);
     hf_buf_put_u32(&value, st->n_entries);
@@ -329,7 +330,7 @@ static void run_xadd(struct hf_model *m, struct hf_reader *in, struct hf_reply *
         (void)trim(&st, &t);
         model_stream_reply_id(out, id);
     }
-    model_stream_keep(m, key, &st);
+    model_stream_keep(m, key, &st, false);
     model_stream_free(&st);
 }
 
@@ -345,7 +346,7 @@ static void run_xtrim(struct hf_model *m, struct hf_reader *in, struct hf_reply 
     st = model_stream_load(hf_model_row(m, key));
     n = trim(&st, &t);
     if (n > 0)
-        model_stream_keep(m, key, &st);
+        model_stream_keep(m, key, &st, false);
     hf_reply_int(out, n);
     model_stream_free(&st);
 }
@@ -377,7 +378,7 @@ static void run_ids(struct hf_model *m, bool is_ack, struct hf_reader *in, struc
         n_done++;
     }
     if (n_done > 0)
-        model_stream_keep(m, key, &st);
+        model_stream_keep(m, key, &st, is_ack);
     hf_reply_int(out, n_done);
     model_stream_free(&st);
 }

@@ -61,7 +61,7 @@ struct model_id model_stream_read_id(struct hf_reader *in); /* as encoded in the
 struct model_stream model_stream_load(const struct model_row *r);
 void model_stream_free(struct model_stream *st);
 /* Stores the stream in the key as of the current entry, even if it is empty. */
-void model_stream_keep(struct hf_model *m, struct hf_slice key, const struct model_stream *st);
+void model_stream_keep(struct hf_model *m, struct hf_slice key, const struct model_stream *st, bool is_of_groups);
 /* Returns NULL if there is no such entry. */
 const struct model_stream_entry *model_stream_find_entry(const struct model_stream *st, struct model_id id);
 struct model_group *model_stream_find_group(const struct model_stream *st, struct hf_slice name);

@@ -5,12 +5,12 @@
 #include <stdbool.h>
 #include <string.h>
 
-/* Writes the event classes in Redis' canonical form, or returns false for an unknown letter. cap must be at least
- * HF_EVENTS_BYTES. */
+/* Writes the event classes in Redis' canonical form, or returns false for an unknown letter. It omits m, which earlier
+ * releases have stored without an effect. cap must be at least HF_EVENTS_BYTES. */
 #define HF_EVENTS_BYTES 16
 static inline bool hf_events_read(const char *value, char *out, size_t cap)
 {
-    static const char all[] = "g$lshzxetd", order[] = "g$lshzxetdnKEm";
+    static const char all[] = "g$lshzxetd", order[] = "g$lshzxetdnKE";
     size_t used = 0;
     bool has_all = true;
 
@@ -22,7 +22,7 @@ static inline bool hf_events_read(const char *value, char *out, size_t cap)
     if (has_all)
         out[used++] = 'A';
     for (const char *c = order; *c; c++)
-        if (strchr(value, *c) && !(has_all && (strchr(all, *c) || *c == 'n')))
+        if (strchr(value, *c) && !(has_all && strchr(all, *c)))
             out[used++] = *c;
     out[used] = 0;
     return true;

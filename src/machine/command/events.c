@@ -3,6 +3,7 @@
 
 #include "command/command.h"
 #include "command/feed.h"
+#include "command/ops.h"
 
 void hf_key_events(const struct hf_feed_record *r, void (*cb)(void *data, enum hf_event_class class, const char *name),
                    void *data)
@@ -20,9 +21,9 @@ void hf_key_events(const struct hf_feed_record *r, void (*cb)(void *data, enum h
         cb(data, HF_EVENTS_EXPIRED, "expired");
     if (!existed && !exists)
         return;
-    if (!existed)
+    if (!existed || (exists && (moves_key || r->op == HF_OP_COPY || r->op == HF_OP_RESTORE)))
         cb(data, HF_EVENTS_NEW, "new");
-    if (r->op == 0 && exists) /* only the expiry of hash fields changes a key without a command */
+    if (r->op == 0 && c->before == HF_TYPE_HASH) /* only the expiry of hash fields changes a key without a command */
         cb(data, HF_EVENTS_HASH, "hexpired");
     if (op.destination && exists && (moves_key || c->items >= c->items_before))
         events[0].name = op.destination;

@@ -431,6 +431,7 @@ const struct hf_command hf_commands_dump[] = {
         .apply = apply_restore,
         HF_PLANNED(KEY, 9),
         HF_EVENT(GENERIC, "restore"),
+        .events.is_del_only = true,
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Creates a key from the output of DUMP in Holdfast or Redis.",
                 .since = "2.6.0",

@@ -74,7 +74,7 @@ static void set_group(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
     struct stream st;
     bool is_there;
 
-    if (!hf_reader_done(in) || !stream_open_to_write(cx, key, out, &st))
+    if (!hf_reader_done(in) || !stream_open_groups(cx, key, out, &st))
         return;
     if (!st.is_there && !(flags & HF_XGROUP_MKSTREAM)) {
         hf_reply_error(out, ERR_NO_STREAM);
@@ -121,7 +121,7 @@ static int plan_names(struct hf_plan *plan, const struct hf_args *args)
 static bool open_group(struct hf_apply_ctx *cx, struct hf_slice key, struct hf_slice name, struct hf_reply *out,
                        struct stream *st, struct stream_group *group, bool must_be_there)
 {
-    if (!stream_open_to_write(cx, key, out, st))
+    if (!stream_open_groups(cx, key, out, st))
         return false;
     if (!st->is_there) {
         hf_reply_error(out, ERR_NO_STREAM);

@@ -45,7 +45,8 @@ bool stream_begin_handing(struct stream_handing *h, struct stream *st, struct hf
     h->who = who;
     if (!st->is_there || !stream_find_group(st, name, &h->group))
         return false;
-    if (!stream_find_consumer(st, &h->group, who, &h->consumer))
+    h->is_new_consumer = !stream_find_consumer(st, &h->group, who, &h->consumer);
+    if (h->is_new_consumer)
         h->consumer = (struct stream_consumer){.active_ms = -1};
     h->consumer.seen_ms = st->now_ms;
     return true;

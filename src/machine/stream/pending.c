@@ -32,9 +32,9 @@ static void acknowledge(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     struct stream_group group;
     int64_t n_done = 0;
     struct stream st;
-    bool has_group;
+    bool has_group, has_deleted = false;
 
-    if (!hf_reader_done(in) || !stream_open_to_write(cx, ids.key, out, &st))
+    if (!hf_reader_done(in) || !stream_open_groups(cx, ids.key, out, &st))
         return;
     has_group = st.is_there && stream_find_group(&st, ids.group, &group);
     if (deletes)
@@ -42,16 +42,17 @@ static void acknowledge(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     for (uint32_t i = 0; i < ids.n; i++) {
         struct stream_id id = stream_load_id(ids.at + (size_t)i * STREAM_ID_BYTES);
         bool is_done = has_group && stream_acknowledge(&st, ids.group, &group, id);
+        enum stream_deleted is = deletes && is_done ? stream_delete(&st, id, ids.refs) : STREAM_ABSENT;
 
         n_done += is_done;
-        if (!deletes)
-            continue;
-        hf_reply_int(out, !is_done                                                   ? STREAM_ABSENT
-                          : stream_delete(&st, id, ids.refs) == STREAM_STILL_PENDING ? STREAM_STILL_PENDING
-                                                                                     : STREAM_DELETED);
+        has_deleted |= is == STREAM_DELETED;
+        if (deletes)
+            hf_reply_int(out, is_done && is == STREAM_ABSENT ? STREAM_DELETED : is);
     }
-    if (deletes && n_done != 0)
+    if (deletes && n_done != 0 && !has_deleted) /* changes nothing, but counts as work */
         stream_save(&st);
+    if (deletes)
+        stream_end_deleting(cx, &st, has_deleted);
     if (!deletes)
         hf_reply_int(out, n_done);
 }
@@ -154,7 +155,7 @@ static void apply_xclaim(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     size_t mark;
 
     stream_read_id_list(in, &ids);
-    if (!hf_reader_done(in) || !stream_open_to_write(cx, key, out, &st))
+    if (!hf_reader_done(in) || !stream_open_groups(cx, key, out, &st))
         return;
     if (!stream_begin_handing(&h, &st, name, who)) {
         stream_reply_no_group(out, key, name, "");
@@ -196,6 +197,7 @@ static void apply_xclaim(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     }
     hf_reply_end(out, mark, n_claimed);
     stream_end_handing(&h);
+    stream_report(cx, h.is_new_consumer ? HF_OP_XGROUP_CREATECONSUMER : HF_OP_XCLAIM);
     hf_buf_free(&owner);
 }
 
@@ -249,7 +251,7 @@ static void apply_xautoclaim(struct hf_apply_ctx *cx, struct hf_reader *in, stru
     struct stream st;
     size_t mark;
 
-    if (!hf_reader_done(in) || !stream_open_to_write(cx, key, out, &st))
+    if (!hf_reader_done(in) || !stream_open_groups(cx, key, out, &st))
         return;
     if (!stream_begin_handing(&h, &st, name, who)) {
         stream_reply_no_group(out, key, name, "");
@@ -288,6 +290,7 @@ static void apply_xautoclaim(struct hf_apply_ctx *cx, struct hf_reader *in, stru
     for (size_t at = 0; at < deleted.len; at += STREAM_ID_BYTES)
         stream_reply_id(out, stream_load_id(deleted.data + at));
     stream_end_handing(&h);
+    stream_report(cx, h.is_new_consumer ? HF_OP_XGROUP_CREATECONSUMER : HF_OP_XAUTOCLAIM);
     hf_reply_free(&claimed);
     hf_buf_free(&deleted);
 }
@@ -365,7 +368,7 @@ static void apply_xnack(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     struct stream st;
 
     stream_read_id_list(in, &ids);
-    if (!hf_reader_done(in) || !stream_open_to_write(cx, key, out, &st))
+    if (!hf_reader_done(in) || !stream_open_groups(cx, key, out, &st))
         return;
     if (!st.is_there || !stream_find_group(&st, name, &group)) {
         stream_reply_no_group(out, key, name, "");

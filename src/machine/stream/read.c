@@ -299,8 +299,10 @@ static void apply_xreadgroup(struct hf_apply_ctx *cx, struct hf_reader *in, stru
         struct stream_handing h;
         struct stream st;
 
-        if (stream_open_to_write(cx, key, out, &st) && stream_begin_handing(&h, &st, group, who))
-            n_shown += read_stream(&h, &d, is_new, stream_load_id(id.ptr));
+        if (!stream_open_groups(cx, key, out, &st) || !stream_begin_handing(&h, &st, group, who))
+            continue;
+        n_shown += read_stream(&h, &d, is_new, stream_load_id(id.ptr));
+        stream_report(cx, h.is_new_consumer ? HF_OP_XGROUP_CREATECONSUMER : HF_OP_XREADGROUP);
     }
     hf_reply_end(out, mark, n_shown);
     if (n_shown == 0) {

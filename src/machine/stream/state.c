@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "command/args.h"
+#include "command/feed.h"
 #include "store/meter.h"
 #include "types/collection.h"
 
@@ -54,6 +55,22 @@ bool stream_open_to_write(struct hf_apply_ctx *cx, struct hf_slice key, struct h
         return false;
     load(st);
     return true;
+}
+
+bool stream_open_groups(struct hf_apply_ctx *cx, struct hf_slice key, struct hf_reply *out, struct stream *st)
+{
+    struct hf_row row;
+
+    if (!stream_open_to_write(cx, key, out, st))
+        return false;
+    if (hf_store_level(cx->store) >= HF_LEVEL_REDIS_8 && hf_store_peek(cx->store, key, &row))
+        st->version = row.version;
+    return true;
+}
+
+void stream_report(struct hf_apply_ctx *cx, uint16_t op)
+{
+    hf_feed_changes(cx->feed, cx->store, op, hf_slice(NULL, 0));
 }
 
 bool stream_open_to_read(struct hf_read_ctx *cx, struct hf_slice key, struct hf_reply *out, struct stream *st)

@@ -4,7 +4,6 @@
 
 #include "base/hash.h"
 #include "command/args.h"
-#include "command/feed.h"
 #include "command/follow.h"
 #include "command/ops.h"
 #include "command/rows.h"
@@ -172,6 +171,7 @@ static void apply_xadd(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     if ((flags & HF_XADD_IDMP) && (flags & HF_XADD_AUTO_ID) && stream_is_seen(&st, producer, iid, &id)) {
         st.facts.n_repeated++;
         stream_save(&st);
+        stream_report(cx, HF_OP_XACK);
         stream_reply_id(out, id);
         return;
     }
@@ -190,7 +190,11 @@ static void apply_xadd(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         stream_remember(&st, producer, iid, id);
     stream_add(&st, id, fields);
     stream_save(&st);
-    (void)stream_apply_trim(&st, &trim);
+    if (trim.kind != STREAM_TRIM_NOT) {
+        stream_report(cx, HF_OP_XADD);
+        (void)stream_apply_trim(&st, &trim);
+        stream_report(cx, HF_OP_XTRIM);
+    }
     stream_reply_id(out, id);
 }
 
@@ -241,7 +245,7 @@ static void delete_ids(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     int64_t n_deleted = 0;
     struct stream st;
 
-    if (!hf_reader_done(in) || !stream_open_to_write(cx, ids.key, out, &st))
+    if (!hf_reader_done(in) || !stream_open_groups(cx, ids.key, out, &st))
         return;
     if (shows_each)
         hf_reply_array(out, ids.n);
@@ -252,8 +256,7 @@ static void delete_ids(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         if (shows_each)
             hf_reply_int(out, is);
     }
-    if (n_deleted != 0)
-        stream_save(&st);
+    stream_end_deleting(cx, &st, n_deleted != 0);
     if (!shows_each)
         hf_reply_int(out, n_deleted);
 }
@@ -310,7 +313,7 @@ static void apply_xsetid(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     struct stream st;
     uint64_t length;
 
-    if (!hf_reader_done(in) || !stream_open_to_write(cx, key, out, &st))
+    if (!hf_reader_done(in) || !stream_open_groups(cx, key, out, &st))
         return;
     if (!st.is_there) {
         hf_reply_error(out, HF_ERR_NO_SUCH_KEY);
@@ -611,12 +614,6 @@ static uint32_t find_ready(struct hf_read_ctx *cx, const struct hf_args *args)
     return ready != 0 ? ready | HF_READY_FAILS : HF_READY_WRONG_TYPE;
 }
 
-static void events_of_xadd(const struct hf_feed_record *r, struct hf_event events[2])
-{
-    if (r->change.items <= r->change.items_before)
-        events[1] = (struct hf_event){HF_EVENTS_STREAM, "xtrim"};
-}
-
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 #define WRITE(name_, op_, arity_, flags_, plan_, apply_)                                                               \
@@ -628,7 +625,7 @@ static void events_of_xadd(const struct hf_feed_record *r, struct hf_event event
 
 const struct hf_command hf_commands_stream[] = {
     {WRITE("xadd", HF_OP_XADD, -5, HF_CMD_FAST | HF_CMD_DENYOOM, plan_xadd, apply_xadd), HF_PLANNED(KEY, 1),
-     HF_EVENT(STREAM, "xadd"), .events.refine = events_of_xadd,
+     HF_EVENT(STREAM, "xadd"),
      DOC("5.0.0", "O(log N)",
          "key:key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMPAUTO pid:string | IDMP pid:string iid:string] [(MAXLEN "
          "| "

@@ -95,6 +95,10 @@ bool stream_parse_end(struct hf_slice text, bool is_first, struct stream_id *out
 
 /* Return false with an error in out if the key has another type. */
 bool stream_open_to_write(struct hf_apply_ctx *cx, struct hf_slice key, struct hf_reply *out, struct stream *st);
+/* The same, but the key keeps its version, because Redis' WATCH ignores commands that change no entry. */
+bool stream_open_groups(struct hf_apply_ctx *cx, struct hf_slice key, struct hf_reply *out, struct stream *st);
+/* Gives the changes so far the keyspace event of this op, whatever the command. HF_OP_XACK has none. */
+void stream_report(struct hf_apply_ctx *cx, uint16_t op);
 bool stream_open_to_read(struct hf_read_ctx *cx, struct hf_slice key, struct hf_reply *out, struct stream *st);
 /* Stores the metadata, creating the stream if it does not exist. */
 void stream_save(struct stream *st);
@@ -186,6 +190,7 @@ struct stream_handing {
     struct hf_slice name, who; /* names of the group and the consumer */
     struct stream_group group;
     struct stream_consumer consumer;
+    bool is_new_consumer;
 };
 /* The consumer need not exist yet. Returns false if the group does not exist. */
 bool stream_begin_handing(struct stream_handing *h, struct stream *st, struct hf_slice name, struct hf_slice who);
@@ -228,6 +233,8 @@ uint64_t stream_apply_trim(struct stream *st, const struct stream_trim *trim);
 
 enum stream_deleted { STREAM_ABSENT = -1, STREAM_DELETED = 1, STREAM_STILL_PENDING = 2 };
 enum stream_deleted stream_delete(struct stream *st, struct stream_id id, enum stream_refs refs);
+/* Follows those calls. Only a deleted entry gives the key a new version and an event. */
+void stream_end_deleting(struct hf_apply_ctx *cx, struct stream *st, bool has_deleted);
 
 /* ---- producers (seen.c) ------------------------------------------------------------------- */
 

@@ -2,6 +2,7 @@
 #include "stream/stream.h"
 
 #include "command/args.h"
+#include "command/ops.h"
 #include "types/collection.h"
 
 #include <string.h>
@@ -58,6 +59,16 @@ enum stream_deleted stream_delete(struct stream *st, struct stream_id id, enum s
         st->facts.deleted = id;
     stream_free_names(&groups);
     return is;
+}
+
+void stream_end_deleting(struct hf_apply_ctx *cx, struct stream *st, bool has_deleted)
+{
+    if (!has_deleted) {
+        stream_report(cx, HF_OP_XACK);
+        return;
+    }
+    st->version = cx->revision;
+    stream_save(st);
 }
 
 /* ---- arguments ----------------------------------------------------------------------------------- */

@@ -520,8 +520,10 @@ static void apply_increx(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
 
 static void events_of_msetex(const struct hf_feed_record *r, struct hf_event events[2])
 {
-    if (r->detail[1] != HF_EXPIRY_UNCHANGED && r->change.has_expiry)
-        events[1] = (struct hf_event){HF_EVENTS_GENERIC, "expire"};
+    if (r->detail[1] == HF_EXPIRY_UNCHANGED || !r->change.has_expiry)
+        return;
+    events[1] = events[0]; /* the order is the reverse of SET's */
+    events[0] = (struct hf_event){HF_EVENTS_GENERIC, "expire"};
 }
 
 /* ---- rows ---------------------------------------------------------------------------------------- */

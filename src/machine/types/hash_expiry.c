@@ -520,7 +520,7 @@ static void events_of_hgetex(const struct hf_feed_record *r, struct hf_event eve
 static void events_of_hsetex(const struct hf_feed_record *r, struct hf_event events[2])
 {
     if (r->detail[1] == HF_EXPIRY_RELATIVE || r->detail[1] == HF_EXPIRY_ABSOLUTE)
-        events[1] = (struct hf_event){HF_EVENTS_HASH, "hexpire"};
+        events[1] = (struct hf_event){HF_EVENTS_HASH, r->change.items < r->change.items_before ? "hdel" : "hexpire"};
 }
 
 /* ---- rows ---------------------------------------------------------------------------------------- */

@@ -2,6 +2,7 @@
  * node, and the cluster's settings that override the startup values. See config.h. */
 #include "base/address.h"
 #include "base/assert.h"
+#include "base/event_letters.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/util.h"
@@ -601,7 +602,7 @@ bool hf_config_set_cluster(struct hf_config *c, struct hf_slice name, struct hf_
 {
     const struct hf_setting *s = find_setting(name);
     struct change change;
-    char text[VALUE_MAX + 1];
+    char text[VALUE_MAX + 1], letters[HF_EVENTS_BYTES];
     char **own;
 
     if (!s || !hf_setting_is_clusters(s)) {
@@ -615,6 +616,9 @@ bool hf_config_set_cluster(struct hf_config *c, struct hf_slice name, struct hf_
         replace_text(own, NULL);
         return ok;
     }
+    snprintf(text, sizeof text, "%.*s", (int)value.len, (const char *)value.ptr);
+    if (s->type == EVENTS && hf_events_read(text, letters, sizeof letters))
+        value = hf_slice_str(letters);
     if (!read_change(&change, name, value, err, err_size))
         return false;
     if (hf_setting_is_of_eviction(s))

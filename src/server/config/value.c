@@ -207,9 +207,12 @@ bool hf_setting_check(const struct hf_setting *s, const char *value, uint64_t *n
     case TOPIC:
         return hf_setting_convert(s, 1, value, &text, err, err_size);
     case EVENTS:
-        if (hf_events_read(value, limits, sizeof limits))
+        if (!hf_events_read(value, limits, sizeof limits))
+            snprintf(err, err_size, "Invalid event class character. Use 'Ag$lshzxeKEtdn'.");
+        else if (strchr(value, 'm')) /* only the node of a read knows of it, and events reach all nodes */
+            snprintf(err, err_size, "the event class m (keymiss) is not supported; remove that letter");
+        else
             return true;
-        snprintf(err, err_size, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
         return false;
     case CHOICE:
         if (find_choice(s, translate(s, value)))

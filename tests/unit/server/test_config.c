@@ -529,6 +529,8 @@ START_TEST(test_parameters_of_redis_have_its_form)
         {"slowlog-log-slower-than", "-1", "-1"},
         {"slowlog-log-slower-than", "-2", NULL},
         {"notify-keyspace-events", "Q", NULL},
+        {"notify-keyspace-events", "Em", NULL},
+        {"notify-keyspace-events", "EAn", "AnE"},
         {"notify-keyspace-events", "xEK", "xKE"},
         {"notify-keyspace-events", "KEg$lshzxetd", "AKE"},
         {"databases", "1", NULL},
