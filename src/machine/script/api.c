@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/command.h"
+#include "types/collection.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -14,7 +15,8 @@
 #define CALL_STEPS       100u /* the least that a command costs */
 #define WORD_STEPS       4u
 #define BYTES_A_STEP     32u
-#define NUMBER_BYTES_MAX 32u
+#define DIGITS_STEPS     100u /* of the search for the shortest text of a number */
+#define NUMBER_BYTES_MAX HF_SCORE_TEXT_MAX
 
 /* ---- errors ---------------------------------------------------------------------------------------- */
 
@@ -33,9 +35,13 @@ int raise(lua_State *L, const char *text)
 
 /* ---- commands -------------------------------------------------------------------------------------- */
 
-/* Whole numbers without a fraction or an exponent, as far as they have 64 bits. */
-static size_t format_number(char text[NUMBER_BYTES_MAX], lua_Number v)
+/* As Redis 8 does, with the fewest digits that identify the number. Below that level, fractions have 17 digits. */
+static size_t format_number(lua_State *L, char text[NUMBER_BYTES_MAX], lua_Number v)
 {
+    if (machine_of(L)->call->level >= HF_LEVEL_REDIS_8 && v == v && !(fabs(v) <= 0x1p62 && v == floor(v))) {
+        spend(L, DIGITS_STEPS);
+        return hf_format_double(text, v, HF_LEVEL_REDIS_8);
+    }
     if (v >= INTEGER_MIN && v < INTEGER_END && (lua_Number)(int64_t)v == v)
         return hf_format_int64(text, (int64_t)v);
     if (v != v) /* the machines differ in its sign */
@@ -67,7 +73,7 @@ static bool take_words(lua_State *L, struct hf_args *words)
         if (lua_type(L, at) == LUA_TNUMBER) {
             char *text = (char *)m->text.data + m->text.len;
 
-            len = format_number(text, lua_tonumber(L, at));
+            len = format_number(L, text, lua_tonumber(L, at));
             m->text.len += NUMBER_BYTES_MAX;
             m->words[i] = hf_slice(text, len);
         } else if (lua_type(L, at) == LUA_TSTRING) {

@@ -357,6 +357,7 @@ static void set_level(struct script_code *code, struct hf_store *store, uint32_t
 {
     code->realm = hf_store_entered(store);
     code->is_legacy = level < HF_LEVEL_LONG_SCRIPTS;
+    code->has_json_arrays = level >= HF_LEVEL_REDIS_8;
     code->counts_collector = level >= HF_LEVEL_COLLECTOR && !hf_budget_is_waived(store);
     code->counts_chains = level >= HF_LEVEL_WORK &&
                           (!hf_store_setting_get(store, hf_slice_str(HF_SETTING_STEPS_WAIVED), &(struct hf_slice){0}) ||

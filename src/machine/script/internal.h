@@ -46,7 +46,8 @@
 
 struct compiled {
     uint8_t id[20];
-    bool is_there, is_legacy, counts_collector, counts_chains, is_library, is_of_tenants;
+    const struct sandbox *sandbox;
+    bool is_there, counts_collector, counts_chains, is_library, is_of_tenants;
     struct hf_buf text; /* only with is_of_tenants */
     uint64_t used;      /* greater = more recently used */
     uint64_t steps;     /* of loading it */
@@ -56,9 +57,9 @@ struct compiled {
 
 /* A Lua state with the globals, before any code is compiled. */
 struct sandbox {
-    bool is_legacy; /* as in struct script_code */
-    uint64_t work;  /* of the heap in its image */
-    lua_State *lua; /* in the heap, and therefore part of each image */
+    bool is_legacy, has_json_arrays; /* as in struct script_code */
+    uint64_t work;                   /* of the heap in its image */
+    lua_State *lua;                  /* in the heap, and therefore part of each image */
     struct script_image image;
     uintptr_t read_only[SANDBOX_TABLES_MAX], read_only_last; /* addresses of tables, and the highest of them */
     unsigned n_read_only;
@@ -84,7 +85,7 @@ enum builtin {
 struct machine {
     struct machine *next; /* in the list of idle machines */
     struct script_heap *heap;
-    struct sandbox sandboxes[2]; /* by is_legacy; built on first use */
+    struct sandbox sandboxes[3]; /* oldest first; built on first use. Each new global changes the addresses */
     lua_CFunction builtins[N_BUILTINS];
     struct compiled compiled[SCRIPT_IMAGES_MAX];
     size_t compiled_bytes;

@@ -50,8 +50,31 @@ void WRAP(strbuf_free)(struct strbuf *s)
     REAL(strbuf_free)(s);
 }
 
+/* The library finds the length of an array by converting its largest key to an int. Beyond INT_MAX, amd64 then encodes
+ * an object, and arm64 fails. So the first of the two traversals of such a table gets a key that no array has. */
+static _Thread_local enum { KEYS_FIT = 0, KEYS_TO_CHECK, KEYS_CHECKED } keys;
+
+/* With decode_array_with_array_mt, arrays get a metatable, so that an empty one is encoded as [] again. The library
+ * lacks that option. It creates one table for each opening bracket of the text, in order. */
+#define ARRAY_OPTION "decode_array_with_array_mt" /* also in the registry: the metatable while the option is on */
+#define ARRAY_FIELD  "__is_cjson_array"
+static _Thread_local const char
+    *unread; /* the text after the last bracket; NULL unless it is decoded with the option */
+
+/* To the encoder, an empty table with that metatable appears to have one key twice, which no other table can. */
+#define EMPTY_ARRAY "{\"\":true,\"\":true}"
+static _Thread_local enum { ARRAYS_UNKNOWN = 0, ARRAYS_KNOWN, ARRAY_GAVE_ONE, ARRAY_GAVE_TWO } arrays;
+
+static void end_call(void)
+{
+    keys = KEYS_FIT;
+    unread = NULL;
+    arrays = ARRAYS_UNKNOWN;
+}
+
 void abandon_json(void)
 {
+    end_call();
     if (held)
         WRAP(strbuf_free)(held);
 }
@@ -69,10 +92,6 @@ void WRAP(strbuf_resize)(struct strbuf *s, int len)
     REAL(strbuf_resize)(s, len);
 }
 
-/* The library finds the length of an array by converting its largest key to an int. Beyond INT_MAX, amd64 then encodes
- * an object, and arm64 fails. So the first of the two traversals of such a table gets a key that no array has. */
-static _Thread_local enum { KEYS_FIT = 0, KEYS_TO_CHECK, KEYS_CHECKED } keys;
-
 int WRAP(lua_next)(lua_State *L, int at);
 int REAL(lua_next)(lua_State *L, int at);
 
@@ -82,7 +101,7 @@ static bool is_large_key(lua_State *L)
     return lua_type(L, -1) == LUA_TNUMBER && lua_tonumber(L, -1) > INT_MAX;
 }
 
-int WRAP(lua_next)(lua_State *L, int at)
+static int next_key(lua_State *L, int at)
 {
     if (keys == KEYS_FIT || !lua_isnil(L, -1))
         return REAL(lua_next)(L, at);
@@ -104,6 +123,59 @@ int WRAP(lua_next)(lua_State *L, int at)
     return REAL(lua_next)(L, at);
 }
 
+static bool is_array(lua_State *L, int at)
+{
+    bool is_marked;
+
+    if (!luaL_getmetafield(L, at, ARRAY_FIELD))
+        return false;
+    is_marked = lua_toboolean(L, -1);
+    lua_pop(L, 1);
+    return is_marked;
+}
+
+int WRAP(lua_next)(lua_State *L, int at)
+{
+    if (arrays == ARRAYS_UNKNOWN)
+        return next_key(L, at);
+    if (lua_isnil(L, -1)) {
+        arrays = ARRAYS_KNOWN;
+        if (next_key(L, at))
+            return 1;
+        if (!is_array(L, at + 1)) /* the library counts from the top, and the key is gone */
+            return 0;
+    } else if (arrays == ARRAYS_KNOWN) {
+        return next_key(L, at);
+    } else {
+        lua_pop(L, 1);
+    }
+    arrays = arrays == ARRAY_GAVE_TWO ? ARRAYS_KNOWN : arrays + 1;
+    if (arrays == ARRAYS_KNOWN)
+        return 0;
+    lua_pushliteral(L, "");
+    lua_pushboolean(L, 1);
+    return 1;
+}
+
+void WRAP(lua_createtable)(lua_State *L, int n_array, int n_other);
+void REAL(lua_createtable)(lua_State *L, int n_array, int n_other);
+
+/* The library has accepted the text up to the next bracket. */
+void WRAP(lua_createtable)(lua_State *L, int n_array, int n_other)
+{
+    REAL(lua_createtable)(L, n_array, n_other);
+    if (!unread)
+        return;
+    for (bool is_quoted = false; *unread && (is_quoted || (*unread != '[' && *unread != '{')); unread++) {
+        is_quoted ^= *unread == '"';
+        unread += *unread == '\\' && unread[1];
+    }
+    if (*unread && *unread++ == '[') {
+        lua_getfield(L, LUA_REGISTRYINDEX, ARRAY_OPTION);
+        lua_setmetatable(L, -2);
+    }
+}
+
 /* Calls the library's function, with the arguments that this one got. */
 static int call_library(lua_State *L)
 {
@@ -116,7 +188,7 @@ static int call_library(lua_State *L)
     m->heap->may_exceed = m->sandbox->is_legacy;
     status = lua_pcall(L, lua_gettop(L) - 1, LUA_MULTRET, 0);
     m->heap->may_exceed = false;
-    keys = KEYS_FIT;
+    end_call();
     if (status != 0) {
         luaL_where(L, 1);
         lua_insert(L, -2);
@@ -139,7 +211,7 @@ static void check_encoded(lua_State *L, uint64_t bytes)
 }
 
 /* Of the value on top, at most. */
-static uint64_t encoded_bytes(lua_State *L, int depth, bool *has_large_key)
+static uint64_t encoded_bytes(lua_State *L, int depth, bool *has_large_key, bool *has_array)
 {
     lua_Number last = 0;
     uint64_t sum = 2;
@@ -156,13 +228,14 @@ static uint64_t encoded_bytes(lua_State *L, int depth, bool *has_large_key)
         lua_pushnil(L);
         while (lua_next(L, -2) != 0 && sum <= machine_of(L)->value_bytes_max) {
             /* lua_next needs the key as it is: a number would become a string */
-            sum += encoded_bytes(L, depth + 1, has_large_key) + 2 + NULL_BYTES * SPARSE_RATIO_MAX;
+            sum += encoded_bytes(L, depth + 1, has_large_key, has_array) + 2 + NULL_BYTES * SPARSE_RATIO_MAX;
             lua_pop(L, 1);
             if (lua_type(L, -1) == LUA_TNUMBER)
                 last = lua_tonumber(L, -1) > last ? lua_tonumber(L, -1) : last;
             sum += lua_type(L, -1) == LUA_TSTRING ? ESCAPED_BYTES * lua_objlen(L, -1) + 2 : NUMBER_BYTES + 2;
             spend(L, 2);
         }
+        *has_array = *has_array || (sum == 2 && machine_of(L)->sandbox->has_json_arrays && is_array(L, -1));
         *has_large_key = *has_large_key || last > INT_MAX;
         sum += NULL_BYTES * (uint64_t)(last < SPARSE_SAFE_MAX ? last : SPARSE_SAFE_MAX);
         check_encoded(L, sum);
@@ -174,16 +247,31 @@ static uint64_t encoded_bytes(lua_State *L, int depth, bool *has_large_key)
 
 static int encode(lua_State *L)
 {
-    bool has_large_key = false;
+    bool has_large_key = false, has_array = false;
     uint64_t bytes;
 
     luaL_argcheck(L, lua_gettop(L) == 1, 1, "expected 1 argument");
-    bytes = encoded_bytes(L, 0, &has_large_key);
+    bytes = encoded_bytes(L, 0, &has_large_key, &has_array);
     check_encoded(L, bytes);
     spend(L, 10 + bytes / BYTES_A_STEP);
     if (has_large_key && !machine_of(L)->sandbox->is_legacy)
         keys = KEYS_TO_CHECK;
-    return call_library(L);
+    if (!has_array)
+        return call_library(L);
+    arrays = ARRAYS_KNOWN;
+    (void)call_library(L);
+    (void)luaL_gsub(L, lua_tostring(L, -1), EMPTY_ARRAY, "[]");
+    return 1;
+}
+
+static bool decodes_arrays(lua_State *L)
+{
+    bool is_on;
+
+    lua_getfield(L, LUA_REGISTRYINDEX, ARRAY_OPTION);
+    is_on = !lua_isnil(L, -1);
+    lua_pop(L, 1);
+    return is_on;
 }
 
 static int decode(lua_State *L)
@@ -195,7 +283,25 @@ static int decode(lua_State *L)
     if (len > LEGACY_DECODED_BYTES_MAX && machine_of(L)->sandbox->is_legacy)
         return luaL_error(L, "the text is longer than %d bytes", (int)LEGACY_DECODED_BYTES_MAX);
     spend(L, 10 + len);
+    if (machine_of(L)->sandbox->has_json_arrays && decodes_arrays(L))
+        unread = lua_tostring(L, 1);
     return call_library(L);
+}
+
+/* Like the library's own options. The upvalue is the metatable. */
+static int set_arrays(lua_State *L)
+{
+    static const char *const words[] = {"off", "on", NULL};
+
+    if (!lua_isnoneornil(L, 1)) {
+        if (lua_isboolean(L, 1) ? lua_toboolean(L, 1) : luaL_checkoption(L, 1, NULL, words))
+            lua_pushvalue(L, lua_upvalueindex(1));
+        else
+            lua_pushnil(L);
+        lua_setfield(L, LUA_REGISTRYINDEX, ARRAY_OPTION);
+    }
+    lua_pushboolean(L, decodes_arrays(L));
+    return 1;
 }
 
 /* A buffer that is kept would outlive the memory of the script. */
@@ -266,6 +372,14 @@ void open_json(lua_State *L)
     guard(L, "encode_max_depth", set_depth);
     guard(L, "decode_max_depth", set_depth);
     guard(L, "encode_sparse_array", set_sparse);
+    if (machine_of(L)->sandbox->has_json_arrays) {
+        lua_newtable(L);
+        lua_pushboolean(L, 1);
+        lua_setfield(L, -2, ARRAY_FIELD);
+        make_read_only(L, -1);
+        lua_pushcclosure(L, set_arrays, 1);
+        lua_setfield(L, -2, ARRAY_OPTION);
+    }
     lua_setfield(L, -2, "cjson");
     lua_pushcfunction(L, luaopen_bit);
     lua_call(L, 0, 1);

@@ -186,8 +186,8 @@ static struct machine *new_machine(bool is_fixed)
         return NULL;
     m = hf_calloc(1, sizeof *m);
     m->heap = heap;
-    m->sandboxes[true].is_legacy = true;
-    build_sandbox(m, &m->sandboxes[false]);
+    m->sandboxes[0].is_legacy = m->sandboxes[2].has_json_arrays = true;
+    build_sandbox(m, &m->sandboxes[2]);
     return m;
 }
 
@@ -282,6 +282,11 @@ static void relax(struct machine *m, uint64_t steps)
 
 /* ---- compiling ------------------------------------------------------------------------------------- */
 
+static struct sandbox *sandbox_of(struct machine *m, const struct script_code *code)
+{
+    return &m->sandboxes[!code->is_legacy + code->has_json_arrays];
+}
+
 static unsigned load_steps(const struct machine *m)
 {
     return m->sandbox->is_legacy ? SCRIPT_LEGACY_STEPS : LOAD_STEPS;
@@ -333,7 +338,7 @@ static bool compile(struct machine *m, const struct script_code *code, struct hf
     enum ending ending;
 
     m->out = out;
-    m->sandbox = &m->sandboxes[code->is_legacy];
+    m->sandbox = sandbox_of(m, code);
     if (!m->sandbox->lua)
         build_sandbox(m, m->sandbox);
     begin(m, code, &m->sandbox->image, load_steps(m), LOAD_MEMORY);
@@ -370,7 +375,7 @@ static void forget(struct machine *m, struct compiled *c)
  * collisions, so the text is compared too. */
 static bool is_compiled(const struct compiled *c, const struct script_code *code)
 {
-    if (!c->is_there || memcmp(c->id, code->id.ptr, sizeof c->id) != 0 || c->is_legacy != code->is_legacy ||
+    if (!c->is_there || memcmp(c->id, code->id.ptr, sizeof c->id) != 0 ||
         c->counts_collector != code->counts_collector || c->counts_chains != code->counts_chains ||
         c->is_of_tenants != (code->realm != 0))
         return false;
@@ -383,7 +388,7 @@ static struct compiled *find_compiled(struct machine *m, const struct script_cod
     struct compiled *unused = &m->compiled[0];
 
     for (struct compiled *c = m->compiled; c < m->compiled + SCRIPT_IMAGES_MAX; c++) {
-        if (is_compiled(c, code))
+        if (c->sandbox == sandbox_of(m, code) && is_compiled(c, code))
             return c;
         if (unused->is_there && (!c->is_there || c->used < unused->used))
             unused = c;
@@ -402,7 +407,7 @@ static void keep_compiled(struct machine *m, struct compiled *c, const struct sc
     if (c->is_of_tenants)
         hf_buf_put(&c->text, code->text.ptr, code->text.len);
     c->is_there = true;
-    c->is_legacy = m->sandbox->is_legacy;
+    c->sandbox = m->sandbox;
     c->counts_collector = m->counts_collector;
     c->counts_chains = m->counts_chains;
     c->longest_chain = m->longest_chain;
@@ -444,7 +449,7 @@ static const struct script_image *get_compiled(struct machine *m, const struct s
     }
     *steps = c->steps;
     c->used = ++m->n_runs;
-    m->sandbox = &m->sandboxes[code->is_legacy];
+    m->sandbox = sandbox_of(m, code);
     return &c->image;
 }
 

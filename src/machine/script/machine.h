@@ -34,6 +34,7 @@ struct script_code {
     uint64_t realm;       /* in which it runs */
     bool is_library;
     bool is_legacy;        /* the cluster is below level 5: Lua and its libraries behave as in release 0.2.0 */
+    bool has_json_arrays;  /* the cluster has HF_LEVEL_REDIS_8 */
     bool counts_collector; /* the cluster has HF_LEVEL_COLLECTOR */
     bool counts_chains;    /* collisions in tables count as steps */
 };

@@ -9,7 +9,7 @@ foreach name : ['strcoll', 'strtod', 'exp', 'log', 'log10', 'pow', 'sin', 'cos',
                 'luaH_get', 'luaH_getnum', 'luaH_getstr', 'luaH_getn', # chains.c
                 'luaV_execute', 'luaD_callhook', 'luaE_newthread', # interpreter.c
                 'luaK_posfix', 'lua_tointeger', # numbers.c
-                'strbuf_new', 'strbuf_init', 'strbuf_free', 'strbuf_resize', 'lua_next'] # json.c
+                'strbuf_new', 'strbuf_init', 'strbuf_free', 'strbuf_resize', 'lua_next', 'lua_createtable'] # json.c
   lua_wraps += '-Wl,--wrap=' + name
 endforeach
 # Optimised in every build, like the library whose loop it replaces: a script may take 500 million steps. Lua's memory
