@@ -6,9 +6,10 @@ import shutil
 
 from harness import PATIENCE, Cluster, free_ports, run_tests, wait_for
 from hrana_wire import Stream, refusal
+from kafka_clients import create, new
 from kafka_wire import Kafka, batch
 from operations import SMALL, cut_journals, fill, wait_role
-from replies import error_of
+from replies import error_if_any, error_of
 
 STRICT = {"/readyz", "/status", "INFO", "/metrics"}
 LEARNER = STRICT | {"/readyz?ignore-disk", "/health"}
@@ -127,35 +128,41 @@ def test_a_node_that_returns_is_ready_only_with_the_data_and_its_vote():
         assert Stream(node).sql("SELECT a FROM t") == [["2"]]
 
 
-def test_min_replicas_beyond_a_majority_is_a_warning():
-    def warning():
-        code, text = node.http("/readyz")
-        return code == 200 and text.removeprefix("ready").strip("; \n")
+def test_writes_are_refused_while_a_majority_has_too_few_replicas():
+    def check(is_refused):
+        conn, kafka = node.conn(), Kafka(node.kafka_port)
+        for words in ("SET", "k", 1), ("EVAL", "return 1", 0), ("SQL.EXEC", "CREATE TABLE IF NOT EXISTS t(a)"):
+            assert error_if_any(conn.call, *words).startswith("NOREPLICAS") == is_refused, words
+        assert conn.call("PUBLISH", "news", 1) == 0 and conn.call("GET", "none") is None
+        assert ("min-replicas-to-write" in node.http("/readyz")[1]) == is_refused
+        conn.call("CONFIG", "SET", "min-replicas-to-write", 0)
+        assert error_if_any(conn.call, "HF.PRODUCE", "safe", "VALUE", 1).startswith("NOREPLICAS") == is_refused
+        assert kafka.produce("safe", 0, batch([b"a"]))[0] == (19 if is_refused else 0)
+        assert kafka.produce("plain", 0, batch([b"a"]))[0] == 0
+        conn.call("CONFIG", "SET", "min-slaves-to-write", 1)
 
-    with Cluster(1, room=1) as c:
+    with Cluster(1, room=2).with_kafka() as c:
         node = c.leader()
-        node.call("CONFIG", "SET", "min-slaves-to-write", 1)
-        node.wait_log("min-replicas-to-write 1 has no effect")
-        assert node.log_text().count("min-replicas-to-write 1 has no effect") == 1
-        assert "the leader and 0 of the other 0" in warning()
-
-        second = c.add("second")
+        topics = new("safe", settings=[("min.insync.replicas", "2")]), new("plain")
+        assert create(Kafka(node.kafka_port), *topics) == [0, 0]
+        node.call("CONFIG", "SET", "min-replicas-to-write", 1)
+        check(True)
+        others = [c.add(name) for name in ("second", "third")]
         c.settle()
-        wait_for("the end of the warning", lambda: warning() == "")
-        size = node.log_size()
-        node.call("HF.MEMBER", "DEMOTE", second.name)
-        wait_for("the warning", lambda: "min-replicas-to-write 1 has no effect" in node.log_since(size))
+        check(False)
+        # Redis and Kafka would write with these, but a majority is two nodes.
+        assert "only for a majority" in error_of(node.conn(), "CONFIG", "SET", "min-replicas-to-write", 2)
+        assert create(Kafka(node.kafka_port), new("all", settings=[("min.insync.replicas", "3")])) == [40]
 
+        for other in others:
+            node.call("HF.MEMBER", "DEMOTE", other.name)
+        c.same_digest()
+        assert others[0].call("WAIT", 1, 1) == 0, "learners are no part of a majority"
+        check(True)
+        c.same_digest()
         node.kill()
-        for name in ("min-replicas-to-write", "min-slaves-to-write"):
-            with open(f"{c.dir}/conf", "w", encoding="ascii") as f:
-                f.write(f"{name} 5\n")
-            for words in ((f"--{name}", "5"), ("--config", f.name)):
-                code, text = node.run(*words)
-                assert code != 0 and "majority of the voters" in text, text
-        size = node.log_size()
-        node.start()
-        wait_for("the warning", lambda: "min-replicas-to-write 1 has no effect" in node.log_since(size))
+        node.start().wait_ready()
+        check(True)
 
 
 if __name__ == "__main__":

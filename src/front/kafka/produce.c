@@ -135,7 +135,7 @@ static bool is_retriable(int16_t error)
 {
     return error == HF_KAFKA_CORRUPT_MESSAGE || error == HF_KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
            error == HF_KAFKA_NOT_LEADER_OR_FOLLOWER || error == HF_KAFKA_REQUEST_TIMED_OUT ||
-           error == HF_KAFKA_STORAGE_ERROR;
+           error == HF_KAFKA_STORAGE_ERROR || error == HF_KAFKA_NOT_ENOUGH_REPLICAS;
 }
 
 /* A batch that follows a refused one is out of order. librdkafka answers that error by raising its epoch and sending
@@ -275,6 +275,8 @@ static bool read_result(struct hf_kafka_call *call, struct result *r)
     r->first = hf_kafka_read_int(call);
     if (lacks_keys(r))
         r->message = hf_slice_str("Every record of a compacted topic needs a key.");
+    else if (r->error == HF_KAFKA_NOT_ENOUGH_REPLICAS)
+        r->message = hf_slice_str(HF_TOPIC_LACKS_REPLICAS);
     else if (r->error == HF_KAFKA_STORAGE_ERROR)
         r->message =
             hf_slice_str(call->session->realm != 0

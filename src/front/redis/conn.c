@@ -517,6 +517,12 @@ static bool needs_permission(const struct hf_net_conn *c, const struct hf_comman
     return (command->flags & HF_CMD_NO_AUTH) == 0 && (c->client.realm == 0 || c->client.is_cluster);
 }
 
+static bool writes_data(const struct hf_command *row)
+{
+    return row->special == HF_SPECIAL_IMPORT ||
+           ((row->flags & (HF_CMD_WRITE | HF_CMD_ADMIN)) == HF_CMD_WRITE && row->doc.group != HF_GROUP_PUBSUB);
+}
+
 /* Checks a command, and runs it or answers with an error. `command` is NULL if it has not been resolved. Returns false
  * if it must wait for all earlier replies, or for its user's rate limit.
  *
@@ -615,6 +621,11 @@ static bool run_command(struct hf_net_conn *c, const struct hf_command *command,
         /* Here too, because apply cannot refuse it below HF_LEVEL_SUBSCRIBERS. */
         hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
         hf_reply_error(&reply, HF_ERR_SENTINEL_CHANNEL);
+        hf_net_multi_refused(c, command, &reply);
+        answer(c, &reply);
+    } else if (net->config.min_replicas != 0 && writes_data(command) && hf_net_lacks_replicas(net)) {
+        hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
+        hf_reply_error(&reply, "NOREPLICAS Not enough good replicas to write.");
         hf_net_multi_refused(c, command, &reply);
         answer(c, &reply);
     } else if (command->special == HF_SPECIAL_IMPORT) {

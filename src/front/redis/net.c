@@ -290,6 +290,13 @@ static const struct hf_rights_user *notify_user(struct hf_notify_conn *c)
 static const struct hf_notify_events notify_events = {notify_push, notify_wake, notify_has_requests_in_flight,
                                                       notify_wants_leader, notify_user};
 
+bool hf_net_lacks_replicas(const struct hf_net *net)
+{
+    uint32_t voters = net->config.min_replicas != 0 ? net->config.voters(net->clients->node->data) : 0;
+
+    return voters != 0 && net->config.min_replicas > voters / 2;
+}
+
 void hf_net_want_events(struct hf_net *net, uint32_t classes)
 {
     hf_notify_set_events(net->notify, classes);

@@ -31,6 +31,8 @@ struct hf_net_config {
     uint64_t no_leader_disconnect_ms; /* time without a leader until dependent clients are closed; 0 = never */
     bool is_bulk_default;             /* the operator has not set limits.bulk_bytes_max */
     uint32_t pipeline_max;            /* commands of one connection in flight or queued; more wait unparsed */
+    int64_t min_replicas;             /* min-replicas-to-write */
+    uint32_t (*voters)(void *data);   /* of the shard, 0 = unknown. Gets the data of `ops`, only with min_replicas */
     struct hf_load *load;             /* borrowed */
     struct hf_mesh *mesh;             /* borrowed */
     struct hf_resp_limits limits;     /* can be changed at run time through hf_net_config_live */
@@ -46,6 +48,8 @@ struct hf_net *hf_net_open(struct hf_env *env, const struct hf_net_config *confi
 /* Opens a port, as hf_clients_listen does. */
 HF_MUST_CHECK int hf_net_listen(struct hf_net *net, enum hf_net_port port, const char *address, bool is_tls);
 struct hf_net_config *hf_net_config_live(struct hf_net *net);
+/* Reports whether a write would be on fewer replicas than min_replicas when it is acknowledged. */
+bool hf_net_lacks_replicas(const struct hf_net *net);
 /* Selects the keyspace events to publish: a result of hf_notify_event_classes. */
 void hf_net_want_events(struct hf_net *net, uint32_t classes);
 /* Call it after hf_clients_config.is_held or refusal has changed, or the node has learned whether clients need a

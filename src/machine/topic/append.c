@@ -84,6 +84,8 @@ static enum hf_kafka_error append(struct hf_apply_ctx *cx, const struct topic *t
     error = check_batch(cx, t, &batch, is_keyed);
     if (error == HF_KAFKA_NONE && !has_space)
         error = HF_KAFKA_STORAGE_ERROR;
+    else if (error == HF_KAFKA_NONE && settings_lack_replicas(cx->store, t))
+        error = HF_KAFKA_NOT_ENOUGH_REPLICAS;
     else if (error == HF_KAFKA_NONE && batch.producer_id >= 0)
         error = transaction_check(cx->store, p, &batch);
     p->end = fence_next_offset(cx->store, p); /* stored only with a new batch */
@@ -326,6 +328,7 @@ static bool leaves_slot(const struct hf_apply_ctx *cx, const struct topic *t, co
 static void produce(struct hf_apply_ctx *cx, const struct produce *r, struct hf_slice batch, struct hf_reply *out)
 {
     const char *shortage = find_shortage(cx->store, r->topic);
+    enum hf_kafka_error error;
     struct problem problem;
     struct appended result;
     struct partition p = {0};
@@ -341,8 +344,10 @@ static void produce(struct hf_apply_ctx *cx, const struct produce *r, struct hf_
         cx->is_refused = true;
     } else if (leaves_slot(cx, &t, &p)) {
         hf_reply_error(out, HF_ERR_CROSSSLOT);
-    } else if (append(cx, &t, &p, batch, (r->flags & PRODUCE_HAS_KEY) != 0, true, &result) != HF_KAFKA_NONE) {
-        hf_reply_error(out, "ERR " NEEDS_KEY);
+    } else if ((error = append(cx, &t, &p, batch, (r->flags & PRODUCE_HAS_KEY) != 0, true, &result)) != HF_KAFKA_NONE) {
+        cx->is_refused |= error == HF_KAFKA_NOT_ENOUGH_REPLICAS;
+        hf_reply_error(out, error == HF_KAFKA_NOT_ENOUGH_REPLICAS ? "NOREPLICAS " HF_TOPIC_LACKS_REPLICAS
+                                                                  : "ERR " NEEDS_KEY);
     } else {
         hf_reply_array(out, 2);
         hf_reply_int(out, p.index);

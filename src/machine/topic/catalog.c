@@ -123,14 +123,20 @@ bool topic_get_by_id(struct hf_store *s, uint64_t id, struct topic *out)
     return topic_next(s, id, out) && out->id == id;
 }
 
-void topic_get_overrides(struct hf_store *s, const struct topic *t, struct hf_buf *to)
+struct hf_slice topic_borrow_overrides(struct hf_store *s, const struct topic *t)
 {
     struct name_key key;
     struct hf_row row;
 
+    return hf_store_get(s, name_key(&key, OVERRIDES, topic_name(t)), &row) ? row.value : hf_slice(NULL, 0);
+}
+
+void topic_get_overrides(struct hf_store *s, const struct topic *t, struct hf_buf *to)
+{
+    struct hf_slice overrides = topic_borrow_overrides(s, t);
+
     to->len = 0;
-    if (hf_store_get(s, name_key(&key, OVERRIDES, topic_name(t)), &row))
-        hf_buf_put(to, row.value.ptr, row.value.len);
+    hf_buf_put(to, overrides.ptr, overrides.len);
 }
 
 int64_t floors_at(struct hf_slice floors, uint32_t index)

@@ -18,6 +18,7 @@ enum hf_kafka_error {
     HF_KAFKA_COORDINATOR_NOT_AVAILABLE = 15,
     HF_KAFKA_NOT_COORDINATOR = 16,
     HF_KAFKA_INVALID_TOPIC = 17,
+    HF_KAFKA_NOT_ENOUGH_REPLICAS = 19,
     HF_KAFKA_INVALID_REQUIRED_ACKS = 21,
     HF_KAFKA_ILLEGAL_GENERATION = 22,
     HF_KAFKA_INCONSISTENT_GROUP_PROTOCOL = 23,
@@ -80,5 +81,8 @@ enum hf_kafka_error {
     HF_KAFKA_TRANSACTION_ABORTABLE = 120,
     HF_KAFKA_INVALID_REGULAR_EXPRESSION = 128,
 };
+
+#define HF_TOPIC_LACKS_REPLICAS                                                                                        \
+    "min.insync.replicas of the topic exceeds a majority of the voters: lower it, or add voters"
 
 #endif

@@ -35,6 +35,6 @@ topic_files = files(
   'visit.c',
   'words.c',
 )
-topic_deps = [acl_dep, batch_dep, command_dep, defaults_dep, records_dep]
+topic_deps = [acl_dep, batch_dep, command_dep, datadir_dep, defaults_dep, records_dep]
 topic_lib = static_library('hf_topic', topic_files, include_directories: inc, dependencies: topic_deps)
 topic_dep = declare_dependency(link_with: topic_lib, include_directories: inc, dependencies: topic_deps + [types_dep])

@@ -2,6 +2,7 @@
  * replicated semantics: a new name, range or default needs a new feature level. */
 #include "topic/handlers.h"
 
+#include "datadir/configuration.h"
 #include "entry/entry.h"
 #include "map/slots.h"
 
@@ -10,6 +11,7 @@
 #define ANY_TEXT  "9223372036854775807"
 #define TEXT_MAX  1000u
 #define INHERITED '*' /* precedes the name of a stored value that was not given */
+#define REPLICAS  "min.insync.replicas"
 #define TAG_HELP                                                                                                       \
     "A hash tag without its braces. All partitions have its slot, like the keys and the SQL database with that tag. "
 
@@ -81,8 +83,8 @@ static const struct setting settings[] = {
      "Share of a partition's bytes that must be new before it is compacted."},
     {"min.compaction.lag.ms", TOPIC_COMPACTION_LAG_MIN_MS, HF_SETTING_LONG, "0", 0, ANY, NULL,
      "Minimum time for which a record is not compacted."},
-    {"min.insync.replicas", NO_EFFECT, HF_SETTING_INT, "1", 1, INT32_MAX, NULL,
-     "No effect: a majority of the voters stores every record."},
+    {REPLICAS, NO_EFFECT, HF_SETTING_INT, "1", 1, INT32_MAX, NULL,
+     "Records are refused while a majority of the voters is smaller than this."},
     {HF_TOPIC_TAG_SETTING, TOPIC_TAG_SLOT, HF_SETTING_STRING, "", 0, 0, NULL,
      TAG_HELP "With several shards, it can be set only until the first record."},
     {"preallocate", NO_EFFECT, HF_SETTING_BOOLEAN, "false", 0, 0, "false,true", "No effect."},
@@ -153,6 +155,11 @@ static const struct setting earlier_tag = {.name = HF_TOPIC_TAG_SETTING,
                                            .fallback = "",
                                            .help = TAG_HELP "It can be changed only while the cluster has one shard."};
 
+/* Below HF_LEVEL_REDIS_8. */
+static const struct setting earlier_replicas = {
+    REPLICAS, NO_EFFECT, HF_SETTING_INT, "1",
+    1,        INT32_MAX, NULL,           "No effect: a majority of the voters stores every record."};
+
 static bool is_earlier(struct hf_store *store)
 {
     return hf_store_level(store) < HF_LEVEL_DEFAULTS;
@@ -171,6 +178,8 @@ static const struct setting *at_level(struct hf_store *store, const struct setti
 
     if (s->index == TOPIC_TAG_SLOT && hf_store_level(store) < HF_LEVEL_ISOLATION)
         return hf_store_level(store) < HF_LEVEL_SHARDS ? NULL : &earlier_tag;
+    if (strcmp(s->name, REPLICAS) == 0 && hf_store_level(store) < HF_LEVEL_REDIS_8)
+        return &earlier_replicas;
     if (is_of_move(s) && hf_store_level(store) < HF_LEVEL_IMPORTS)
         return NULL;
     for (size_t i = 0; is_old && i < sizeof earlier_settings / sizeof earlier_settings[0]; i++)
@@ -426,6 +435,41 @@ static void reset(struct hf_store *store, struct hf_buf *overrides, const struct
     put_value(overrides, s, origin, hf_slice_str(value.text));
 }
 
+/* As of this entry, so all nodes count the same. Returns 0 for a state that belongs to no cluster. */
+static uint32_t count_voters(struct hf_store *store)
+{
+    struct hf_configuration members;
+
+    if (hf_configuration_decode(hf_store_meta(store)->configuration, &members) != 0)
+        return 0;
+    return hf_configuration_voters(&members);
+}
+
+bool settings_lack_replicas(struct hf_store *store, const struct topic *t)
+{
+    static const struct setting wanted = {.name = REPLICAS, .fallback = "1"};
+    struct hf_slice text;
+    uint32_t voters;
+    int64_t n;
+
+    if (t->id == 0 || hf_store_level(store) < HF_LEVEL_REDIS_8 ||
+        find_value(topic_borrow_overrides(store, t), &wanted, &text) == HF_ORIGIN_BUILT_IN || !hf_parse_int64(text, &n))
+        return false;
+    voters = count_voters(store);
+    return voters != 0 && n > voters / 2 + 1;
+}
+
+/* More replicas than there are make appends fail, as in Kafka. A number that Kafka would find would do so here too. */
+static bool check_replicas(struct hf_store *store, int64_t n, struct problem *problem)
+{
+    uint32_t voters = count_voters(store);
+
+    return n <= voters / 2 + 1 || n > voters ||
+           topic_fail(problem, HF_KAFKA_INVALID_CONFIG,
+                      REPLICAS " cannot be %lld: a record waits only for a majority, which is %u of the %u voters",
+                      (long long)n, voters / 2 + 1, voters);
+}
+
 bool settings_change(struct hf_store *store, struct hf_buf *overrides, enum hf_setting_operation operation,
                      struct hf_slice name, struct hf_slice value, struct problem *problem)
 {
@@ -461,6 +505,8 @@ bool settings_change(struct hf_store *store, struct hf_buf *overrides, enum hf_s
         if (!parse(rules, value, &number))
             return refuse_value(rules, value, problem);
     }
+    if (rules == changed && strcmp(rules->name, REPLICAS) == 0 && !check_replicas(store, number, problem))
+        return false;
     put_value(overrides, changed, HF_ORIGIN_TOPIC, value);
     return true;
 }

@@ -61,8 +61,10 @@ bool settings_change(struct hf_store *s, struct hf_buf *overrides, enum hf_setti
                      struct hf_slice name, struct hf_slice value, struct problem *problem);
 /* Computes the values, including the defaults. Returns false if they contradict each other. */
 bool settings_resolve(struct hf_slice overrides, int64_t values[TOPIC_SETTINGS], struct problem *problem);
-/* Raises a retention that was not given to these defaults of the cluster. Do not store the result. */
+/* Reports whether min.insync.replicas of the topic exceeds a majority of the voters. */
 struct topic;
+bool settings_lack_replicas(struct hf_store *s, const struct topic *t);
+/* Raises a retention that was not given to these defaults of the cluster. Do not store the result. */
 void settings_extend_retention(struct hf_store *s, struct topic *t, int64_t ms, int64_t bytes);
 /* Appends the list of _topic-settings. */
 void settings_reply_list(struct hf_store *s, struct hf_slice overrides, bool has_synonyms, struct hf_reply *out);
@@ -115,6 +117,7 @@ bool topic_require(struct hf_store *s, struct hf_slice name, struct topic *out, 
 bool topic_get_by_id(struct hf_store *s, uint64_t id, struct topic *out);
 /* Gets the topic with the lowest id that is at least `id`. Returns false if there is none. */
 bool topic_next(struct hf_store *s, uint64_t id, struct topic *out);
+struct hf_slice topic_borrow_overrides(struct hf_store *s, const struct topic *t); /* until the next call on s */
 void topic_get_overrides(struct hf_store *s, const struct topic *t, struct hf_buf *to);
 /* A topic that has replaced another has `floors`: for each partition of that one, the i64 offset that its next record
  * would have had, as far as shard 0 knew. */

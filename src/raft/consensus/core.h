@@ -15,6 +15,7 @@
 #include "base/util.h"
 #include "consensus/codec.h"
 #include "consensus/consensus.h"
+#include "consensus/voters.h"
 #include "datadir/damaged.h"
 #include "datadir/identity.h"
 #include "journal/journal.h"
@@ -471,7 +472,6 @@ struct hf_other *hf_consensus_new_other(struct hf_consensus *c, uint64_t id);
 /* Updates `others` and the dialed links after the configuration or the identity has changed. */
 void hf_consensus_members_changed(struct hf_consensus *c);
 const struct raft_server *hf_consensus_server(const struct hf_consensus *c, uint64_t id);
-uint32_t hf_consensus_voters(const struct hf_consensus *c);
 uint64_t hf_consensus_id_max(const struct hf_consensus *c);
 /* Whether messages from this node are accepted as those of a member. */
 bool hf_consensus_knows(const struct hf_consensus *c, uint64_t id);

@@ -45,6 +45,7 @@ static const struct {
     {"repl-timeout", "use election-timeout"},
     {"repl*", REPLICATED},
     {"slave*", REPLICATED},
+    {"min-*-to-write", AT_RUNTIME},
     {"min-replicas-*", MAJORITY},
     {"min-slaves-*", MAJORITY},
     {"cluster-enabled", "use cluster-listen HOST:PORT"},

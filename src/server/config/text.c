@@ -213,10 +213,10 @@ void hf_config_markdown(struct hf_buf *out)
         "\n## Redis parameters\n\n"
         "`slowlog-log-slower-than` (microseconds; -1 = none) and `slowlog-max-len` control `SLOWLOG`, and\n"
         "`acllog-max-len` limits `ACL LOG`. `tracking-table-max-keys` limits the number of keys that a node tracks\n"
-        "for [client-side caching](../use/messages.md#caches-in-clients); 0 = no limit. The other parameters exist\n"
-        "for the sake of tools, and have no effect: every write is synced on a majority, whatever `appendfsync` and\n"
-        "`min-replicas-to-write` say. If the latter exceeds half the number of voters, the log, `holdfast status` and\n"
-        "`/readyz` show a warning. `acl-pubsub-default` accepts only its default.\n\n"
+        "for [client-side caching](../use/messages.md#caches-in-clients); 0 = no limit. `min-replicas-to-write` can\n"
+        "[refuse writes](../use/redis-compatibility.md#settings). The other parameters exist for the sake of tools,\n"
+        "and have no effect: every write is synced on a majority, whatever `appendfsync` says.\n"
+        "`acl-pubsub-default` accepts only its default.\n\n"
         "`CONFIG GET` also shows `bind` and `port`, the two parts of `listen`. The complete list is:\n");
     for (size_t i = 0; i < hf_n_redis_parameters; i++)
         hf_buf_printf(out, "%s `%s`", i ? "," : "", hf_redis_parameters[i].name);

@@ -49,6 +49,7 @@ static void open_fronts(struct hf_server *s)
                                 .limits = {.inline_bytes_max = HF_RESP_INLINE_BYTES_DEFAULT}};
 
     s->ops = hf_server_local_ops(s);
+    net.voters = hf_server_voters;
     s->history = hf_history_open(s->env, s->stats, hf_server_status, s);
     s->clients = hf_clients_open(s->env, &clients, &s->ops, s->stats);
     s->load = net.load = hf_load_open(s->env, hf_server_random());

@@ -60,8 +60,6 @@ struct hf_server {
     enum hf_drain drain;
     uint64_t drain_began_ms;
     char client_address[HF_CONFIG_LISTEN_BYTES]; /* advertised to the other nodes */
-    int64_t min_replicas;                        /* min-replicas-to-write */
-    char min_replicas_warning[200];              /* as last logged; "" = a majority satisfies the setting */
     uint64_t started_ms;
     char **argv;
     bool is_stopping;
@@ -109,9 +107,8 @@ void hf_server_apply_settings(struct hf_server *s);
 /* The same for `clients` and the fronts alone. */
 void hf_server_apply_client_settings(struct hf_server *s);
 void hf_server_apply_space_settings(struct hf_server *s);
-/* Returns a warning if min-replicas-to-write asks for more than a majority of these voters, or "". Logs each new one.
- */
-const char *hf_server_check_min_replicas(struct hf_server *s, const struct hf_node_status *st);
+/* The number of voters in this node's shard; 0 = unknown. */
+uint32_t hf_server_voters(void *data);
 /* hf_local_ops.config_get. */
 void hf_server_get_settings(void *data, struct hf_slice pattern,
                             void (*cb)(void *arg, const char *name, const char *value), void *arg);

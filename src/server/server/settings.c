@@ -30,6 +30,12 @@ uint64_t hf_server_output_bytes_max(const struct hf_config *c, enum hf_client_ki
     return hard == 0 ? UINT64_MAX : hard < OUTPUT_BYTES_MIN ? OUTPUT_BYTES_MIN : hard;
 }
 
+static void take_number(void *arg, const char *name, const char *value)
+{
+    (void)name;
+    (void)hf_parse_int64(hf_slice_str(value), arg);
+}
+
 static void set_net_limits(const struct hf_config *c, struct hf_net_config *net)
 {
     const struct hf_output_limit *normal = &c->output_limit[HF_CLIENT_NORMAL],
@@ -47,6 +53,7 @@ static void set_net_limits(const struct hf_config *c, struct hf_net_config *net)
     net->limits.bulk_bytes_max = c->bulk_bytes_max;
     net->limits.query_bytes_max = c->query_bytes_max;
     net->limits.args_max = (uint32_t)c->args_max;
+    hf_config_get(c, hf_slice_str("min-replicas-to-write"), take_number, &net->min_replicas);
 }
 
 static void set_kafka_limits(const struct hf_config *c, struct hf_kafka_config *kafka)
@@ -202,31 +209,6 @@ void hf_server_apply_space_settings(struct hf_server *s)
                         (struct hf_quota_limits){c->topic_bytes_max, c->topics_bytes_max, c->sql_bytes_max});
 }
 
-static void take_number(void *arg, const char *name, const char *value)
-{
-    (void)name;
-    (void)hf_parse_int64(hf_slice_str(value), arg);
-}
-
-const char *hf_server_check_min_replicas(struct hf_server *s, const struct hf_node_status *st)
-{
-    char text[sizeof s->min_replicas_warning] = "";
-    uint32_t voters = strcmp(st->self_role, "voter") == 0;
-
-    for (uint32_t i = 0; i < st->n_peers; i++)
-        voters += strcmp(st->peers[i].role, "voter") == 0;
-    if (voters != 0 && s->min_replicas > voters / 2)
-        snprintf(text, sizeof text,
-                 "min-replicas-to-write %" PRId64
-                 " has no effect: a write waits only for a majority of the voters, which is the leader and %" PRIu32
-                 " of the other %" PRIu32,
-                 s->min_replicas, voters / 2, voters - 1);
-    if (*text && strcmp(text, s->min_replicas_warning) != 0)
-        HF_LOG_WARN("main", "a setting requires more replicas than a write waits for", "reason=\"%s\"", text);
-    memcpy(s->min_replicas_warning, text, sizeof text);
-    return s->min_replicas_warning;
-}
-
 /* CONFIG GET shows the values in effect. */
 static void fit_buffers(struct hf_config *c)
 {
@@ -247,7 +229,6 @@ void hf_server_apply_settings(struct hf_server *s)
     enum hf_log_level level;
 
     fit_buffers(&s->config);
-    hf_config_get(&s->config, hf_slice_str("min-replicas-to-write"), take_number, &s->min_replicas);
     if (hf_log_level_parse(s->config.log_level, &level))
         hf_log_set_level(level);
     hf_reply_pool_set_limit(s->reply_pool,
@@ -330,21 +311,38 @@ static bool may_unprotect(const struct hf_server *s, char *err, size_t err_size)
     return false;
 }
 
+/* More replicas than there are make writes fail, as in Redis. A number that Redis would find would do so here too. */
+static bool replicas_fit(struct hf_server *s, int64_t replicas, char *err, size_t err_size)
+{
+    uint32_t voters = hf_server_voters(s);
+
+    if (replicas <= voters / 2 || replicas >= voters)
+        return true;
+    snprintf(err, err_size,
+             "CONFIG SET failed (possibly related to argument 'min-replicas-to-write') - a write waits only for a "
+             "majority, which is the leader and %" PRIu32 " of the other %" PRIu32 " voters",
+             voters / 2, voters - 1);
+    return false;
+}
+
 static bool settings_check(void *data, const struct hf_slice *names, const struct hf_slice *values, uint32_t n,
                            bool *is_cluster, char *err, size_t err_size)
 {
     if (!hf_config_check(&((struct hf_server *)data)->config, names, values, n, is_cluster, err, err_size))
         return false;
     for (uint32_t i = 0; i < n; i++) {
-        int64_t clients;
+        int64_t number;
 
         if (!hf_advertise_check(&((struct hf_server *)data)->config, names[i], values[i], err, err_size))
             return false;
         if (hf_slice_is(names[i], "protected-mode") && !hf_slice_is(values[i], "yes") &&
             !may_unprotect(data, err, err_size))
             return false;
-        if (hf_slice_is(names[i], "maxclients") && hf_parse_int64(values[i], &clients) &&
-            !clients_fit(&((struct hf_server *)data)->config, clients, err, err_size))
+        if (hf_slice_is(names[i], "maxclients") && hf_parse_int64(values[i], &number) &&
+            !clients_fit(&((struct hf_server *)data)->config, number, err, err_size))
+            return false;
+        if (hf_glob_match(hf_slice_str("min-*-to-write"), names[i], true) && hf_parse_int64(values[i], &number) &&
+            !replicas_fit(data, number, err, err_size))
             return false;
     }
     return true;
@@ -358,11 +356,7 @@ static void settings_keep(void *data, const struct hf_slice *names, const struct
 
 static void on_kept(void *data)
 {
-    struct hf_server *s = data;
-
-    hf_server_apply_settings(s);
-    if (s->min_replicas != 0 && !s->is_stopping)
-        hf_free(hf_server_status(s)); /* logs its warning before CONFIG SET replies */
+    hf_server_apply_settings(data);
 }
 
 static bool settings_set(void *data, struct hf_slice name, struct hf_slice value, char *err, size_t err_size)

@@ -4,6 +4,7 @@
 #include "base/address.h"
 #include "base/mem.h"
 #include "command/status.h"
+#include "consensus/voters.h"
 #include "members/refusals.h"
 #include "server/history.h"
 #include "server/memory.h"
@@ -70,7 +71,6 @@ struct hf_node_status *hf_server_status(void *data)
 {
     struct hf_server *s = data;
     struct hf_node_status *st = hf_replica_status_new(s->node);
-    const char *min_replicas = hf_server_check_min_replicas(s, st);
     char plain[HF_CONFIG_LISTEN_BYTES];
 
     check_admission(s, st);
@@ -103,8 +103,8 @@ struct hf_node_status *hf_server_status(void *data)
         st->warning = hf_config_unset_warning(&s->config);
     if (!*st->warning)
         st->warning = hf_peer_port_warning(&s->config);
-    if (!*st->warning)
-        st->warning = min_replicas;
+    if (!*st->warning && s->net != NULL && hf_net_lacks_replicas(s->net))
+        st->warning = "this node refuses writes, because min-replicas-to-write exceeds half the number of voters";
     return st;
 }
 
@@ -156,6 +156,13 @@ static void shutdown_command(void *data)
     hf_server_stop(data, "SHUTDOWN");
 }
 
+uint32_t hf_server_voters(void *data)
+{
+    struct hf_server *s = data;
+
+    return s->node != NULL ? hf_consensus_voters(hf_replica_consensus(s->node)) : 0;
+}
+
 static uint32_t replicas_in_sync(void *data)
 {
     struct hf_server *s = data;
@@ -166,10 +173,8 @@ static uint32_t replicas_in_sync(void *data)
     for (uint32_t i = 0; i < st.n_members; i++)
         n +=
             st.members[i].id != st.node_id && st.role == HF_ROLE_LEADER && st.members[i].match_index >= st.commit_index;
-    /* A follower does not track the others, but every acknowledged write is on a majority. */
-    if (st.role != HF_ROLE_LEADER && st.n_members > 1)
-        n = st.n_members / 2;
-    return n;
+    /* A follower does not track the others, but every acknowledged write is on a majority of the voters. */
+    return st.role == HF_ROLE_LEADER ? n : hf_server_voters(s) / 2;
 }
 
 static int64_t wall_ms(void *data)
