@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Results that follow Redis from feature level 5 on, and stay those of release 0.2.0 below it.
+"""Results that follow Redis from feature level 5 or 9 on, and stay those of the earlier release below it.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_corrections.py [part of a test's name ...]"""
 from commands_dump import seal
-from harness import HOLDFASTD, Cluster, run_tests
+from harness import HOLDFASTD, Cluster, run_tests, wait_for
 from releases import old_server
+from replies import outcomes
 
 BIG = b"100000000000000000"
 # The order of a set depends on the cluster's random seed. With this many members it is never sorted by chance.
@@ -92,6 +93,28 @@ def test_scripts_get_the_old_results_below_level_5():
         c.same_digest()
 
 
+def test_numbers_versions_and_replicas_stay_below_level_9():
+    commands = (("EVAL", "redis.call('SET', 'n', 19.99) return redis.call('GET', 'n')", 0),
+                ("EVAL", "return type(cjson.decode_array_with_array_mt)", 0),
+                ("HF.TOPIC", "CREATE", "t", "SET", "min.insync.replicas", 3), ("HF.PRODUCE", "t", "VALUE", 1),
+                ("EVAL", "return redis.call('SET', 'address', tostring({}))", 0),
+                ("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM"), ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">"),
+                ("HSET", "h", "a", 1, "b", 2), ("HPEXPIRE", "h", 1, "FIELDS", 1, "a"))
+    with Cluster(3, binary=old_server(8)) as c:
+        new = c.followers()[0]
+        assert new.stop() == 0
+        new.binary = HOLDFASTD
+        new.start()
+        c.settle()
+        c.leader().call("HF.TRANSFER", new.name)
+        assert c.leader() is new
+        replies = outcomes(new.conn(), *commands)
+        assert replies[:4] == [b"19.989999999999998", b"nil", "OK", [0, 0]], replies
+        wait_for("the expiry", lambda: new.call("HLEN", "h") == 1)
+        c.same_digest()
+
+
 if __name__ == "__main__":
-    run_tests([test_results_are_those_of_redis, test_restore_estimates_what_the_groups_of_an_old_stream_have_read,
+    run_tests([test_numbers_versions_and_replicas_stay_below_level_9,
+               test_results_are_those_of_redis, test_restore_estimates_what_the_groups_of_an_old_stream_have_read,
                test_errors_are_counted_by_their_own_word, test_scripts_get_the_old_results_below_level_5])
