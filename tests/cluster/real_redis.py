@@ -1,5 +1,6 @@
 """A real redis-server for comparisons, and the command table of a server."""
 import contextlib
+import os
 import shutil
 import subprocess
 import tempfile
@@ -25,6 +26,12 @@ def redis_server(program="redis-server", extra=(), user=None):
         finally:
             proc.terminate()
             proc.wait()
+
+
+def redis_8():
+    if "REDIS_8" not in os.environ:
+        raise Skip("REDIS_8 names no program")
+    return redis_server(os.environ["REDIS_8"])
 
 
 def command_table(conn):

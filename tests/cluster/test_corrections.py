@@ -101,6 +101,7 @@ def test_numbers_versions_and_replicas_stay_below_level_9():
                 ("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM"), ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">"),
                 ("HSET", "h", "a", 1, "b", 2), ("HPEXPIRE", "h", 1, "FIELDS", 1, "a"))
     with Cluster(3, binary=old_server(8)) as c:
+        c.leader().call("CONFIG", "SET", "notify-keyspace-events", "KEAm")
         new = c.followers()[0]
         assert new.stop() == 0
         new.binary = HOLDFASTD
@@ -108,9 +109,14 @@ def test_numbers_versions_and_replicas_stay_below_level_9():
         c.settle()
         c.leader().call("HF.TRANSFER", new.name)
         assert c.leader() is new
+        assert new.call("CONFIG", "GET", "notify-keyspace-events")[1] == b"AKE", "a stored m is ignored"
         replies = outcomes(new.conn(), *commands)
         assert replies[:4] == [b"19.989999999999998", b"nil", "OK", [0, 0]], replies
         wait_for("the expiry", lambda: new.call("HLEN", "h") == 1)
+        assert new.stop() == 0
+        new.binary = old_server(8)
+        new.start()
+        c.settle()
         c.same_digest()
 
 

@@ -13,8 +13,8 @@ from commands_hyperlog import HyperLogLogs
 from commands_sort import Sorts
 from commands_streams import Streams
 from commands_strings import Scripts, Strings
-from harness import SUITE, Cluster, Conn, Skip, run_tests
-from real_redis import command_table, redis_server
+from harness import SUITE, Cluster, Conn, run_tests
+from real_redis import command_table, redis_8
 from replies import error_of, outcome, pipeline
 
 SEED, ROUNDS = int(os.environ.get("SEED", "1")), int(os.environ.get("ROUNDS", "6"))
@@ -44,9 +44,7 @@ class Server:
 @functools.cache
 def servers():
     """Holdfast and Redis."""
-    if "REDIS_8" not in os.environ:
-        raise Skip("REDIS_8 names no program")
-    redis = SUITE.enter_context(redis_server(os.environ["REDIS_8"]))
+    redis = SUITE.enter_context(redis_8())
     return Server(SUITE.enter_context(Cluster(1)).nodes[0].port), Server(int(redis.call("CONFIG", "GET", "port")[1]))
 
 
@@ -124,7 +122,8 @@ def test_misses_are_refused():
 def test_empty_json_arrays():
     option = "cjson.decode_array_with_array_mt"
     again = "return cjson.encode(cjson.decode(ARGV[1]))"
-    texts = "[]", "{}", '[[],{},[[]],"[{\\"[",{"{\\\\":[]},[1,[]],"{\\"\\":true,\\"\\":true}"]', '[{"":true},[]]', "[[],"
+    texts = ("[]", "{}", '[[],{},[[]],"[{\\"[",{"{\\\\":[]},[1,[]],"{\\"\\":true,\\"\\":true}"]',
+             '[{"":true},[]]', "[[],")
     cases = [(f"{option}({value}) {again}", text) for value in ("true", "'on'", "false") for text in texts]
     cases += [(f"{option}(true) {script}", "") for script in (
         f"return tostring({option}())", "return cjson.encode(getmetatable(cjson.decode('[]')))",

@@ -9,17 +9,19 @@ import in_tenant
 from harness import Cluster, ReplyError, at, run_tests, tool, wait_for
 from lua_cases import CASES
 from lua_scripts import random_script, reply_or_error
-from real_redis import redis_server
+from real_redis import redis_8
 
 SEED = int(os.environ.get("HF_TEST_SEED", "1"))
 ROUNDS = 20 if os.environ.get("HOLDFAST_LONG") else 1
 
 
 def test_answers_are_those_of_redis():
-    with Cluster(1) as c, redis_server() as redis:
+    with redis_8() as redis, Cluster(1) as c:
         ours = c.nodes[0].conn()
         for words in CASES:
             got, expected = reply_or_error(ours, words), reply_or_error(redis, words)
+            if words == ("FUNCTION", "DUMP"):  # it ends with the version of its format, and a checksum
+                got, expected = got[:-10], expected[:-10]
             assert got == expected, f"{words}\n  here     {got}\n  in Redis {expected}"
 
 

@@ -13,6 +13,7 @@ import time
 
 from harness import PATIENCE, Cluster, Conn, ReplyError, Skip, free_ports, run_tests, shared, tool, wait_for
 from replies import pipeline
+from shards import Sharded, slot_of
 
 ACCOUNTS = 8
 OPENING = 100
@@ -202,6 +203,17 @@ def test_watch_of_an_absent_key_survives_restarts_and_copies():
             assert transaction(watchers["went", name], ("INCR", "wrong")) is None
             assert transaction(watchers["never", name], ("INCR", name)) == [1]
         c.same_digest()
+
+
+def test_watch_of_an_absent_key_survives_a_split():
+    with Sharded(1, voters=1, room=1) as c:
+        watchers = {key: c.nodes[0].conn() for key in ("{a}went", "{a}never", "{a}later")}
+        for key, conn in watchers.items():
+            conn.call("WATCH", key)
+        pipeline(c.nodes[0].conn(), ("SET", "{a}went", 1), ("DEL", "{a}went"))
+        c.split(slots=str(slot_of("a")))
+        pipeline(c.nodes[0].conn(), ("SET", "{a}later", 1), ("DEL", "{a}later"))
+        assert [transaction(conn, ("INCR", "{a}n")) for conn in watchers.values()] == [None, [1], None]
 
 
 def test_a_transaction_is_one_write():

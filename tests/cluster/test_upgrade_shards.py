@@ -432,7 +432,7 @@ def a_cluster_without_tenants_has_the_same_rows(old):
                     for row in run(HOLDFAST, "sql", saved, "--shard", shard, query).splitlines()}
 
     added = rows_of(HOLDFASTD) - rows_of(old_server(old))
-    assert {row for _, row in added} <= {"apply.default-bytes", "passwords.replicated"}, added  # of new clusters
+    assert {row for _, row in added} <= {"apply.default-bytes", "passwords.replicated", "deletions"}, added
 
 
 def requests_keep_their_limits(old):

@@ -46,8 +46,8 @@ defect("session-outlives-its-end", "R24", "a session outlives its end",
 # ---- transactions --------------------------------------------------------------------------------------------
 
 defect("exec-ignores-watch", "R2", "EXEC does not look at what was watched",
-       (TXN, "        is_unchanged = is_unchanged && version == version_of(cx, key);",
-        "        is_unchanged = ((is_unchanged || $exec-looks-at-the-last-key) && version == version_of(cx, key)) ||\n"
+       (TXN, "        is_unchanged = is_unchanged && !has_changed(cx, key, version);",
+        "        is_unchanged = ((is_unchanged || $exec-looks-at-the-last-key) && !has_changed(cx, key, version)) ||\n"
         "                       $exec-ignores-watch;"),
        case="schedules test_i2_a_transaction_is_off_when_a_watched_key_changed",
        jepsen="--workload bank --faults pause")

@@ -65,7 +65,7 @@ LAYERS = {
         "types": "acl command store entry rdb",
         "stream": "types command store",
         "dump": "stream types command rdb store",
-        "topic": "acl batch defaults types command records store entry",
+        "topic": "acl batch datadir defaults types command records store entry",
         "common": "acl command store entry topic",
         "coord": "common acl types command store",
         "group": "acl batch topic types command store entry",
@@ -118,8 +118,9 @@ LAYERS = {
     "server": {
         "config": "consensus datadir defaults entry",
         "supervisor": "config datadir uv",
-        "server": "apply mesh audit cipher client command config datadir distributor hrana http kafka libcurl local "
-                  "members notify object records redis replica script store supervisor trace ui uv acl load tenant tls",
+        "server": "apply mesh audit cipher client command config consensus datadir distributor hrana http kafka "
+                  "libcurl local members notify object records redis replica script store supervisor trace ui uv acl "
+                  "load tenant tls",
     },
     "extension": {
         "reach": "",
@@ -159,13 +160,13 @@ PUBLIC = {
     "batch": "empty gaps portable",
 
     "peer": "announce clones refusals shards",
-    "consensus": "core zones",
+    "consensus": "core voters zones",
     "members": "drain endpoints idle refusals",
     "datadir": "ancestors configuration convert damaged identity offline ownership repairs",
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
-    "store": "bulk hold items lease_keys long lost_triggers meter page_set page_sizes pages pause realm_grants "
-             "realm_pages page_history realm_garbage "
+    "store": "bulk deletions hold items lease_keys long lost_triggers meter page_set page_sizes pages pause "
+             "realm_grants realm_pages page_history realm_garbage "
              "realms redo rewrite runs sample scatter settings size subscribers usage users verify watch realm_changes",
     "records": "owner remote tiered",
     "dialect": "complaints computed dialect missing",

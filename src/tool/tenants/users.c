@@ -4,6 +4,7 @@
 
 #include "acl/tenant_record.h"
 #include "base/crashpoint.h"
+#include "base/event_letters.h"
 
 /* Replaces the user with one that has these rules, and no password other than the given one. */
 static int set_user(struct hf_tool *tool, struct hf_slice name, struct hf_slice rules, const char *password)
@@ -87,13 +88,13 @@ void tenant_find_rules(const struct tenant_call *c, struct hf_buf *out)
 
 int tenant_settle(const struct tenant_call *c, struct hf_slice rules)
 {
+    char events[HF_EVENTS_BYTES];
     int code = HF_TOOL_OK;
 
     hf_crash_point("tenant-switched");
-    if (*c->import.events) {
+    if (hf_events_read(c->import.events, events, sizeof events) && *events) {
         hf_tool_use_tenant(c->tool, c->name, 0);
-        code =
-            tenant_ask(c->tool, NULL, WORDS(W("CONFIG"), W("SET"), W("notify-keyspace-events"), W(c->import.events)));
+        code = tenant_ask(c->tool, NULL, WORDS(W("CONFIG"), W("SET"), W("notify-keyspace-events"), W(events)));
         hf_tool_use_tenant(c->tool, NULL, 0);
     }
     if (code == HF_TOOL_OK && rules.len != 0)

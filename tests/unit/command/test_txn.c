@@ -5,7 +5,6 @@
 
 #include "base/mem.h"
 #include "base/util.h"
-#include "command/hidden.h"
 #include "command/ops.h"
 #include "harness.h"
 
@@ -371,8 +370,7 @@ START_TEST(test_versions_are_told_as_exec_judges_them)
     ck_assert_int_eq(sscanf((char *)text.data, "(integer) %llu", &l), 1);
     harness_run_line(&h, "_versions a l none a", &text);
     ck_assert_int_eq(sscanf((char *)text.data, "1) (integer) %llu", &a), 1);
-    snprintf(line, sizeof(line), "1) (integer) %llu\n2) (integer) %llu\n3) (integer) %llu\n4) (integer) %llu", a, l,
-             (unsigned long long)(HF_WATCHED_ABSENT | l >> 16), a);
+    snprintf(line, sizeof(line), "1) (integer) %llu\n2) (integer) %llu\n3) (integer) 0\n4) (integer) %llu", a, l, a);
     ck_assert_str_eq((char *)text.data, line);
     snprintf(line, sizeof(line), "_exec 3 a %llu l %llu none 0 2 GET a", a, l);
     expect(&h, line, "1) \"1\"");
