@@ -1,9 +1,6 @@
 """Random commands for test_effects.py: strings, and scripts that pass numbers to commands."""
 from commands import Commands
 
-# Whether a script that returns an error keeps its writes, as in Redis.
-RETURNED_ERRORS_KEEP_WRITES = False
-
 
 class Strings(Commands):
     def kinds(self):
@@ -40,7 +37,6 @@ class Scripts(Commands):
 
     def script(self, key):
         calls = ", ".join(f"type(r({self.call()})) == 'table' or last" for _ in range(self.random.randint(1, 4)))
-        end = self.pick(("replies", "replies", "redis.error_reply('NO no')") if RETURNED_ERRORS_KEEP_WRITES
-                        else ("replies",))
+        end = self.pick(("replies", "replies", "redis.error_reply('NO no')"))
         return ["EVAL", f"local last local function r(...) last = redis.pcall(...) return last end "
                         f"local replies = {{{calls}}} return {end}", "1", key]
