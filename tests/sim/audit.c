@@ -35,7 +35,7 @@
 #define READ_KEYS_MAX  16u /* of one read at the end */
 #define READ_ALL_MAX   24u /* such reads of a node */
 #define READ_HASHES    16u /* and so many other collections */
-#define APPLIED_ERRORS 16u
+#define APPLIED_ERRORS 17u
 #define DRIFT          16u /* part of a bound by which clocks may differ */
 
 /* A command of clients: how often it was sent, and how often that is known not to have done anything. */
@@ -225,6 +225,7 @@ static enum answer judge_error(struct sim *s, struct request *r, struct hf_slice
 {
     static const char *const applied[APPLIED_ERRORS] = {"WRONGTYPE",
                                                         "FENCED",
+                                                        "EXECABORT Transaction discarded because command 1 (hf.fenced)",
                                                         "LEASEEXPIRED",
                                                         "SESSIONEXPIRED",
                                                         "ONCEMISMATCH",
