@@ -539,6 +539,12 @@ groups:
         annotations:
           summary: The archive has writes that the cluster lacks, and new writes are not archived
           description: Its disks were reverted, or a copy of it is running. `holdfast archive status` names the remedies.
+      - alert: HoldfastArchiveUndecided
+        expr: max by (cluster) (holdfast_archive_undecided) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster was restored, and archives nothing
+          description: The original had an archive. `holdfast status` shows how to set or decline one.
       - alert: HoldfastArchiveOtherWriter
         expr: max by (cluster) (holdfast_archive_other_writer) == 1
         labels: {severity: warning}

@@ -52,7 +52,7 @@ class Store(contextlib.ExitStack):
     def restored(self, *options):
         """The digest in the database that `holdfast restore` produces."""
         folder = tempfile.mkdtemp(dir=self.scratch)
-        self.run("restore", self.url, "--dir", folder, "--peer-address", "127.0.0.1:1", *options)
+        self.run("restore", self.url, "--dir", folder, "--peer-address", "127.0.0.1:1", "--keep-archive", *options)
         path, = glob.glob(f"{folder}/state-*.db")
         with contextlib.closing(sqlite3.connect(f"file:{path}?immutable=1", uri=True)) as db:
             digest, = db.execute("SELECT digest FROM meta").fetchone()

@@ -4,10 +4,16 @@ import os
 import shutil
 import subprocess
 import tempfile
+import time
 
 from archives import wait_archived
 import in_tenant
 from harness import CLEAN, HOLDFASTD, at, tool
+
+
+def is_recent(number):
+    """Whether an offset or a token continues at the time of a restore, in microseconds."""
+    return time.time() - 600 < number / 10 ** 6 <= time.time()
 
 
 def go_back(c, prepare):

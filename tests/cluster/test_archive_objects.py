@@ -86,7 +86,7 @@ def restored_cluster_leaves_its_parent_alone(store):
         child = Cluster(1, extra=store.node_options)
         node = child.node(1)
         node.is_alone = True
-        store.run("restore", store.url, "--index", fork, "--dir", node.dir, "--peer-address",
+        store.run("restore", store.url, "--keep-archive", "--index", fork, "--dir", node.dir, "--peer-address",
                   f"127.0.0.1:{node.peer_port}")
         inherited = {name: store.get(name) for name in store.names(old) if not name.endswith(("/head", "/probe"))}
         with child:

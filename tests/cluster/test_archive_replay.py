@@ -151,7 +151,8 @@ def test_both_clusters_warn_when_the_old_site_returns():
         start_archive(c, store)
         old.kill()
         new = Node(site, 1)
-        store.run("restore", store.url, "--dir", new.dir, "--peer-address", f"127.0.0.1:{new.peer_port}")
+        store.run("restore", store.url, "--keep-archive", "--dir", new.dir, "--peer-address",
+                  f"127.0.0.1:{new.peer_port}")
         new.is_alone = True
         site.nodes.append(new)
         new.start().wait_ready()

@@ -7,9 +7,12 @@ import re
 import shlex
 import shutil
 import subprocess
+import tempfile
 
+import tiers
 from archives import Bucket, Directory, moment, start_archive, status, wait_archived
-from harness import CLEAN, HOLDFASTD, Cluster, ReplyError, at, only_in_full, run_tests, stop_together, tool, wait_for
+from harness import (CLEAN, HOLDFASTD, Cluster, Node, ReplyError, at, only_in_full, run_tests, stop_together, tool,
+                     wait_for)
 from operations import SMALL_JOURNAL
 from releases import old_server, old_tool
 from shards import Sharded
@@ -115,6 +118,80 @@ def test_three_nodes_with_encryption():
         store.encrypt()
         with Cluster(3, extra=store.node_options) as c:
             follow_the_report(c, store, lose_a_write(c, store))
+
+
+def test_a_reverted_cluster_serves_with_higher_numbers_and_leaves_the_tier_alone():
+    def issue(node):
+        return node.call("HF.LOCK", os.urandom(8), 1000), node.call("HF.PRODUCE", "orders", "VALUE", "v")[1]
+    with Directory() as store, tempfile.TemporaryDirectory() as tier, \
+            Cluster(1, extra=[*tiers.QUICK, "--tier-url", tier]) as c:
+        node, = c.nodes
+        issue(node)
+        tiers.create_tiered(c)
+        tiers.produce(node, 0, 9)
+        wait_for("an upload", lambda: [s["state"] for s in tiers.segments(node)] == ["uploaded"])
+        start_archive(c, store)
+        snapshot(c)
+        lost = [issue(node) for _ in range(20)][-1]
+        sync(node)
+        revert(c, store)
+        objects, (_, go_on) = tiers.objects_in(tier), wait_report(c)
+        new = issue(node)
+        assert new[0] > lost[0] and new[1] > lost[1]
+        node.call("HF.TOPIC", "DELETE", "t")
+        node.wait_log("recorded")
+        restart(c)
+        wait_report(c)
+        assert issue(node) == (new[0] + 1, new[1] + 1), "there is only one gap"
+        assert tiers.objects_in(tier) == objects
+        assert tool(*at(node), *go_on)[0] == 0
+        wait_for("the deletion", lambda: not tiers.objects_in(tier))
+
+
+def test_a_restored_cluster_uploads_nothing_until_it_is_told():
+    def start(*options):
+        node = Node(trial, 1)
+        shutil.rmtree(node.dir, ignore_errors=True)
+        out = store.run("restore", saved, "--dir", node.dir, "--peer-address", f"127.0.0.1:{node.peer_port}", *options)
+        node.is_alone, trial.nodes[:] = True, [node]
+        assert ("CONFIG SET archive" in out) == (not options), out
+        return node.start().wait_ready()
+
+    def is_undecided(node):
+        return node.counter("archive_undecided") == 1
+    with Directory() as store, tempfile.TemporaryDirectory() as tier, \
+            Cluster(1, extra=[*tiers.QUICK, "--tier-url", tier]) as c, Cluster(0, room=1, extra=c.extra) as trial:
+        saved = f"{store.scratch}/saved"
+        tiers.create_tiered(c)
+        start_archive(c, store)
+        assert tool("backup", "--out", saved, *at(c.nodes[0]))[0] == 0
+        c.nodes[0].stop()
+        objects = contents(store)
+        assert store.tool("restore", saved, "--dir", f"{saved}.d", "--keep-archive", "--no-archive")[0] == 2
+
+        node = start()
+        for value in range(20):
+            node.call("HF.PRODUCE", "t", "VALUE", tiers.value(value))
+        node.stop()
+        node.start().wait_ready()
+        assert is_undecided(node) and node.call("CONFIG", "GET", "archive")[1] == b""
+        for command in ["status"], ["archive", "status"], ["status", "--json"]:
+            assert f"CONFIG SET archive {store.url};" in tool(*command, *at(node))[1], command
+        assert contents(store) == objects and not tiers.objects_in(tier)
+        node.call("CONFIG", "SET", "archive", "")
+        wait_for("the tier", lambda: tiers.objects_in(tier) and not is_undecided(node))
+        assert "warning: archive" not in tool("status", *at(node))[1]
+        node.stop()
+
+        node = start("--no-archive")
+        assert node.info("archive") == {"archive_enabled": "0"}
+        node.stop()
+        assert contents(store) == objects
+
+        node = start()
+        node.call("CONFIG", "SET", "archive", store.url)
+        wait_archived(trial)
+        assert not is_undecided(node) and len(store.histories()) == 2
 
 
 def test_a_bucket():
@@ -237,7 +314,7 @@ def test_the_list_shows_the_state_and_the_descent_of_histories():
                 if source:
                     shutil.rmtree(node.dir)
                     history = ("--history", names[-1]) if source == store.url else ()
-                    store.run("restore", source, "--dir", node.dir, *address, *history)
+                    store.run("restore", source, "--dir", node.dir, "--keep-archive", *address, *history)
                 else:
                     store.run("recover", "--dir", node.dir, "--yes")
             wait_archived(c)

@@ -108,7 +108,8 @@ def copies(store, history):
 def restore(store, trial, *options):
     """Returns the running node and the output of the tool."""
     node = Node(trial, 1)
-    out = store.run("restore", store.url, "--dir", node.dir, "--peer-address", f"127.0.0.1:{node.peer_port}", *options)
+    out = store.run("restore", store.url, "--dir", node.dir, "--peer-address", f"127.0.0.1:{node.peer_port}",
+                    "--keep-archive", *options)
     node.is_alone = True
     trial.nodes.append(node)
     return node.start().wait_ready(), out

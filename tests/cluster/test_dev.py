@@ -275,13 +275,16 @@ def test_it_starts_from_a_backup():
     with deployed() as one, deployed() as two:
         one.ok("up")
         assert one.call(1, "SET", "k", "v") == "OK"
-        file = os.path.join(os.path.dirname(one.dir), "backup")
+        file, archive = (os.path.join(os.path.dirname(one.dir), name) for name in ("backup", "archive"))
+        os.mkdir(archive)
+        assert one.call(1, "CONFIG", "SET", "archive", archive) == "OK"
         code, out, err = tool("backup", "--server", f"127.0.0.1:{one.base}", "--out", file)
         assert code == 0, (out, err)
         one.ok("wipe")
         two.refused("was not restored", "restore", "/no/such/backup")
         out = two.ok("restore", file)
         assert "node 3 (name node3) joined" in out and two.call(3, "GET", "k") == b"v", out
+        assert two.call(1, "INFO", "archive").split()[2:] == [b"archive_enabled:0"]
         two.refused("wipe it first", "restore", file)
 
 

@@ -6,6 +6,7 @@ import shutil
 import time
 
 import restores
+import tenants
 from archives import Directory, start_archive
 from harness import Cluster, at, run_tests, tool, wait_for
 from hrana_wire import Stream, refusal
@@ -32,6 +33,14 @@ def produce(node, topic, *values):
 
 def fetch(node, topic, offset):
     return [record[3] for record in node.call("HF.FETCH", topic, 0, offset)[0][2]]
+
+
+def end_of_gap(node):
+    """The first offset after the restore in the topics that it has found. `gap` is one of them."""
+    produce(node, "gap", "x")
+    first = node.call("HF.FETCH", "gap", 0, 1)[0][2][0][0]
+    assert restores.is_recent(first) or first == STEP  # below feature level 9
+    return first
 
 
 # Each client is a generator. It yields at the moment that will be restored, and again before the restore.
@@ -153,11 +162,11 @@ def consumer_without_a_group(node):
     produce(node, "early", "lost", "lost")
     produce(node, "late", "lost", "lost")
     yield
-    kafka = Kafka(node.kafka_port)
+    kafka, floor = Kafka(node.kafka_port), end_of_gap(node)
     assert kafka.fetch("early", 0, 3) == (0, 1, []) and fetch(node, "early", 3) == []
-    assert kafka.fetch("early", 0, STEP + 1)[0] == OUT_OF_RANGE
+    assert kafka.fetch("early", 0, floor + 1)[0] == OUT_OF_RANGE
     for topic in "early", "late":
-        assert produce(node, topic, *"abcd") == [STEP + i for i in range(4)]
+        assert produce(node, topic, *"abcd") == [floor + i for i in range(4)]
         assert [record[2] for record in kafka.fetch(topic, 0, 3)[2]] == fetch(node, topic, 3) == b"a b c d".split()
         assert tool("consume", topic, *at(node))[1].split() == ["kept", *"abcd"]
     assert produce(node, "new", "first") == [0]
@@ -210,13 +219,14 @@ def idempotent_producer(node):
     late = init()
     assert send(early, 0, 7) == (0, 7) and send(late, 0, 0) == (0, 8)
     yield
+    floor = end_of_gap(node)
     assert send(early, 0, 6) == (0, 6), "a repetition is still recognized"
     assert send(early, 0, 0)[0] == OUT_OF_ORDER
-    assert send(early, 0, 8) == send(early, 0, 8) == (0, STEP)
+    assert send(early, 0, 8) == send(early, 0, 8) == (0, floor)
     assert send(early, 0, 10)[0] == OUT_OF_ORDER, "it may skip only once"
-    assert send(early, 1, 1) == (0, STEP) and send(early, 1, 3)[0] == OUT_OF_ORDER
-    assert send(early, 2, 5, epoch=1) == send(early, 3, 5) == (0, STEP)
-    assert send(late, 0, 1) == (0, STEP + 1)
+    assert send(early, 1, 1) == (0, floor) and send(early, 1, 3)[0] == OUT_OF_ORDER
+    assert send(early, 2, 5, epoch=1) == send(early, 3, 5) == (0, floor)
+    assert send(late, 0, 1) == (0, floor + 1)
     new = init()
     assert new not in (early, late) and send(new, 0, 1)[0] == OUT_OF_ORDER
 
@@ -239,8 +249,8 @@ def transactional_producers(node):
     new = b"new" * 2000  # fills a block that spans the gap
     assert later.add(("t", [0])) == [0] and later.produce(new) == 0
     assert tool("consume", "t", *at(node))[:2] == (0, "later\n")
-    began = time.monotonic()
-    assert later.kafka.fetch("t", 0, 10, wait_ms=100, is_committed=True) == (0, STEP + 1, [])
+    floor, began = end_of_gap(node), time.monotonic()
+    assert later.kafka.fetch("t", 0, 10, wait_ms=100, is_committed=True) == (0, floor + 1, [])
     assert time.monotonic() - began > 0.05, "a fetch without a result must wait"
     assert later.end(True) == 0 and fetch(node, "t", 0) == [b"later", new]
 
@@ -254,6 +264,7 @@ def single(binary=None):
 
 
 def live_through(c, take_moment):
+    produce(c.nodes[0], "gap", "kept")
     clients = [client(c.nodes[0]) for client in CLIENTS]
     for client in clients:
         next(client)
@@ -286,6 +297,41 @@ def test_clients_live_through_a_recovery():
         live_through(c, restores.survivor)
 
 
+def issue(node):
+    """The numbers that must rise, and those that must differ."""
+    tenant = tenants.login(node, "acme")
+    rising = [conn.call("HF.LOCK", os.urandom(8), 1000) for conn in (node, tenant)]
+    rising += [produce(conn, "t", "x")[0] for conn in (node, tenant)]
+    return rising, {node.call("HF.LEASE", "GRANT", 1000), node.call("HF.SESSION", "OPEN", 1000),
+                    node.call("HF.CAS", os.urandom(8), "VERSION", 0, "v")}
+
+
+def test_no_restore_repeats_the_numbers_of_an_earlier_one():
+    """The order includes the same file twice, an older one after a newer one, and a backup of a restored cluster."""
+    with Cluster(1, room=1) as c:
+        node = c.nodes[0]
+        tenants.create(node, "acme")
+        issue(node)
+        sources = [restores.backup(c)]
+        last, seen = issue(node)
+        for source in 0, 0, 2, 0, 1:
+            sources[source]()
+            for i in range(3):
+                if i == 2:  # the tenant's own restore leaves a gap too
+                    tenants.switch(node, "acme", *tenants.staged(node, "acme"))
+                rising, ids = issue(node)
+                assert all(old < new < 2 ** 53 for old, new in zip(last, rising)) and not ids & seen, (last, rising)
+                last, seen = rising, seen | ids
+            sources.append(restores.backup(c))
+        node.kill()
+        node.start().wait_ready()
+        token = node.call("HF.LOCK", "lock", 60000, "OWNER", "me")
+        assert token > max(last[:2]) and node.call("HF.LOCK", "lock", 60000, "OWNER", "me") == token
+        assert node.call("HF.FENCED", "lock", token, "SET", "k", 1) == "OK"
+        c.add("other").wait_ready()
+        c.same_digest()
+
+
 def test_options_and_repeated_restores():
     with single() as c:
         node = c.nodes[0]
@@ -295,14 +341,14 @@ def test_options_and_repeated_restores():
 
         # The first restored cluster is lost too.
         token = node.call("HF.LOCK", "lock", 1000)
-        assert produce(node, "t", "lost") == [STEP]
+        lost, = produce(node, "t", "lost")
         go_back("--min-token", token)
-        assert node.call("HF.LOCK", "lock", 1000) > token + 2 ** 40 and produce(node, "t", "new") == [2 * STEP]
+        assert node.call("HF.LOCK", "lock", 1000) > token + 2 ** 40 and produce(node, "t", "new")[0] > lost
 
         node.call("HF.GROUP", "COMMIT", "g", "t", 0, 0)
         restores.survivor(c)("--min-token", 8 * 10 ** 15)
         assert 8 * 10 ** 15 < node.call("HF.LOCK", "other", 1000) < 2 ** 53
-        assert produce(node, "t", "last")[0] > 3 * STEP
+        assert produce(node, "t", "last")[0] > lost
         assert as_map(node.call("HF.GROUP", "OFFSETS", "g")[0])["lag"] == 3
 
         assert "gap" not in go_back("--keep-offsets") and produce(node, "t", "new") == [1]
@@ -331,7 +377,7 @@ def test_recover_writes_the_blocks_of_its_journal_to_the_topics_dir():
         code, _, errors = tool("recover", "--dir", node.dir, "--yes")
         assert code == 0 and tool("inspect", "--dir", node.dir, "--topics-dir", topics)[0] == 0, errors
         node.start().wait_ready()
-        assert produce(node, "t", "new") == [STEP] and node.call("GET", "script") == b"1"
+        assert restores.is_recent(produce(node, "t", "new")[0]) and node.call("GET", "script") == b"1"
         other = c.add("other").wait_ready()
         c.same_digest()
         assert fetch(other, "t", 0) == [*values, b"new"]

@@ -94,7 +94,7 @@ def test_a_replaced_topic_continues_its_offsets():
 
         restores.backup(c)()
         run(node, *replace)
-        assert produce(node, "t", "g") == STEP, "the gap of the restore was still pending"
+        assert restores.is_recent(produce(node, "t", "g")), "the gap of the restore was still pending"
 
 
 def test_a_refusal_precedes_every_change():

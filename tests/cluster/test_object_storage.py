@@ -342,7 +342,8 @@ def test_the_archive_of_release_0_3_is_recognized_and_then_recorded():
                 copy = Node(trial, 1, extra=store.node_options)
                 copy.is_alone = True
                 trial.nodes.append(copy)
-                store.run("restore", store.url, "--dir", copy.dir, "--peer-address", f"127.0.0.1:{copy.peer_port}")
+                store.run("restore", store.url, "--dir", copy.dir, "--peer-address", f"127.0.0.1:{copy.peer_port}",
+                          "--keep-archive")
                 names = store.cloud.names()
                 copy.start("--archive-key-file", "").wait_ready()
                 expect_refusal(copy, "does not match any history")

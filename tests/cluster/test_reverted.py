@@ -4,7 +4,7 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_reverted.py [part of a test's 
 import shutil
 
 import extension
-from harness import HOLDFASTD, Cluster, ReplyError, at, only_in_full, run_tests, tool, wait_for
+from harness import HOLDFASTD, Cluster, ReplyError, at, only_in_full, run_tests, stop_together, tool, wait_for
 from hrana_wire import Stream, refusal
 from kafka_wire import Kafka, batch
 from releases import old_server
@@ -13,7 +13,7 @@ from replies import connect_as, error_if_any, error_of
 NOT_LEADER_OR_FOLLOWER = 6
 
 
-def revert(c, intact, others, elections=1):
+def revert(c, intact, others, elections=1, meanwhile=lambda: None):
     """The others lose the key `late`, and elect a leader before the intact node returns."""
     for node in others:
         node.kill()
@@ -22,6 +22,7 @@ def revert(c, intact, others, elections=1):
         node.start()
     for _ in range(30):
         c.leader().call("SET", "late", "1")
+    meanwhile()
     c.same_digest()
     applied = int(intact.info()["raft_applied_index"])
     intact.pause()
@@ -115,6 +116,32 @@ def test_writes_stop_until_the_loss_is_accepted():
         intact.start().wait_ready()
         assert intact.call("GET", "late") == b"1"
         assert intact.info()["raft_conflict_index"] == "0" and write(intact) == "OK"
+
+
+def test_an_accepted_loss_repeats_no_number():
+    def issue(node):
+        return [(node.call("HF.LOCK", f"lock{len(lost)}-{i}", 600000), node.call("HF.PRODUCE", "t", "VALUE", "v")[1],
+                 node.call("HF.LEASE", "GRANT", 600000), node.call("HF.SESSION", "OPEN", 600000)) for i in range(20)]
+    with Cluster(3) as c:
+        intact, *others = c.nodes
+        lost = []
+        intact.call("HF.TOPIC", "CREATE", "t", "PARTITIONS", "1")
+        c.same_digest()
+        revert(c, intact, others, meanwhile=lambda: lost.extend(issue(c.leader())))
+        wait_for("the stop", lambda: c.leader(others).info()["raft_writes_stopped_by"] == intact.name)
+        intact.kill()
+
+        def elect():
+            assert not stop_together(others)
+            for node in others:
+                node.start()
+            return c.leader(others)
+        assert tool("member", *at(c.leader(others)), "accept-loss")[0] == 0
+        new = issue(elect())  # the leader that has accepted the loss has written nothing
+        assert new[0][0] > lost[-1][0] and new[0][1] > lost[-1][1]
+        assert all(number & 0xffff for row in new for number in row[2:])
+        assert not {n for row in new for n in row} & {n for row in lost for n in row}
+        assert elect().call("HF.PRODUCE", "t", "VALUE", "v")[1] == new[-1][1] + 1, "there is only one gap"
 
 
 def test_the_intact_node_survives_a_leader_of_the_previous_release():

@@ -14,6 +14,7 @@ from harness import Cluster, ReplyError, at, run_tests, tool, wait_for
 from node_files import check, overwrite, read, unpack
 from operations import SMALL_JOURNAL
 from replies import write_all
+from restores import is_recent
 
 RECORDS = 610  # in 12 segments of two partitions, and two tails
 
@@ -143,7 +144,7 @@ def test_backup_without_records_begins_at_the_tails():
         assert "omits" in restore(node, path)
         assert tool("inspect", "--dir", node.dir)[0] == 0
         assert RECORDS // 2 - 27 < assert_records(node.start().wait_ready()) <= RECORDS // 2
-        assert node.call("HF.PRODUCE", "t", "PARTITION", 0, "VALUE", "next") == [0, 10 ** 12]
+        assert is_recent(node.call("HF.PRODUCE", "t", "PARTITION", 0, "VALUE", "next")[1])
 
 
 def test_backup_of_a_database_without_page_checksums():

@@ -61,7 +61,8 @@ def test_backups_and_empty_shards_reuse_no_token_or_offset():
         def issue(tag, lock):
             with samples[TAGS.index(tag)].connect(first) as conn:
                 in_tenant = conn.call("HF.LOCK", lock, 1), conn.call("HF.PRODUCE", "late", "VALUE", "x")[1]
-            return [c.call("HF.LOCK", f"{{{tag}}}{lock}", 1), *in_tenant,
+            version = c.call("HF.CAS", f"{{{tag}}}{lock}-key", "VERSION", 0, "v")
+            return [c.call("HF.LOCK", f"{{{tag}}}{lock}", 1), version, *in_tenant,
                     *(c.call("HF.PRODUCE", topic, "VALUE", "x")[1] for topic in (tag, f"late-{tag}"))]
 
         for i, (shard, source, kept) in enumerate([(1, both, b"set"), (1, "empty", None), (1, single, b"single"),

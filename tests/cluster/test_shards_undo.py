@@ -96,7 +96,7 @@ def copy_of_archive(name):
 
 
 def restore(machine, source, *words):
-    return succeed("restore", source, "--dir", machine.dir, "--name", machine.name, "--peer-address",
+    return succeed("restore", source, "--keep-archive", "--dir", machine.dir, "--name", machine.name, "--peer-address",
                    f"127.0.0.1:{machine.peer_port}", *words)
 
 

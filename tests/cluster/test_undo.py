@@ -297,7 +297,7 @@ def test_lag_omits_the_gap_of_a_restore():
         c.leader().call("HF.PRODUCE", "t", "VALUE", "old")
         restores.backup(c)()
         o = Operator(c)
-        assert o.conn.call("HF.PRODUCE", "t", "VALUE", "new")[1] == 10 ** 12
+        assert restores.is_recent(o.conn.call("HF.PRODUCE", "t", "VALUE", "new")[1])
         for options in ("--dry-run",), ():
             out, _ = o.run("group", "reset", "g", "t", "--to", "first", "--json", *options)
             assert json.loads(out)[0]["lag"] == 2, out

@@ -237,7 +237,8 @@ def test_a_backup_and_an_archive_of_the_old_release_are_restored(old):
         node.kill()
         sources = {"backup": [backup], "archive": [store.url, *store.tool_options]}
         for name, source in sources.items():  # before a restored node adds its own history to the archive
-            succeed("restore", *source, "--dir", f"{c.dir}/{name}", "--peer-address", f"127.0.0.1:{node.peer_port}")
+            succeed("restore", *source, "--dir", f"{c.dir}/{name}", "--peer-address", f"127.0.0.1:{node.peer_port}",
+                    "--keep-archive")
         for name in sources:
             node.kill()
             node.dir = f"{c.dir}/{name}"

@@ -147,7 +147,7 @@ class Content:
         c = Machines(1, processes=n, extra=OPTIONS).with_kafka()
         machine = c.machines[0]
         run(HOLDFAST, "restore", source, "--dir", machine.dir, "--name", machine.name, "--peer-address",
-            f"127.0.0.1:{machine.peer_port}")
+            f"127.0.0.1:{machine.peer_port}", "--keep-archive")
         with c:
             c.settle_shards(n)
             wait_levels(c, *[expected_level] * n)

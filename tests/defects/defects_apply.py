@@ -26,8 +26,8 @@ defect("apply-twice-after-restart", "I3", "entries are applied again after a res
        case="schedules test_s02_a_result_that_came_after_the_freezing_is_not_written")
 
 defect("versions-without-position", "R1", "versions and tokens are indexes, without the position in the entry",
-       (APPLY, "        cx.revision = e->index << 16 | position;\n",
-        "        cx.revision = $versions-without-position ? e->index << 16 : e->index << 16 | position;\n"
+       (APPLY, "        cx.revision = e->index << 16 | (first + position);\n",
+        "        cx.revision = $versions-without-position ? e->index << 16 : e->index << 16 | (first + position);\n"
         "        if ($revisions-differ-by-node && hf_defect_is_odd(s) && position > 1)\n"
         "            cx.revision++;\n"),
        case="schedules test_r01_two_writes_of_one_entry_have_two_versions",

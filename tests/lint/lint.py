@@ -173,9 +173,9 @@ PUBLIC = {
     "engine": "btree erasure patch schema",
     "inspect": "blocks dump_db extract pages_db scrub sqlite_file show",
 
-    "command": "args budget carrier client common_head doc events feed follow hidden limit local_ops metrics monitor "
-               "configure confine debts feed_past nest operation ops pause placed point redis resource rows "
-               "shortage slot status realm realm_limit secret stored_map tenant_events tenant_ops subscription "
+    "command": "args budget carrier client common_head doc events feed floors follow hidden limit local_ops "
+               "metrics monitor configure confine debts feed_past nest operation ops pause placed point redis resource "
+               "rows shortage slot status realm realm_limit secret stored_map tenant_events tenant_ops subscription "
                "usage variable",
     "archive": "point",
     "rdb": "file_write",

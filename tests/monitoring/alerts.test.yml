@@ -461,6 +461,7 @@ tests:
       - {series: 'holdfast_archive_lag_seconds{cluster="split", instance="e"}', values: 3x10 60+60x30}
       - {series: 'holdfast_archive_interval_seconds{cluster="split", instance="e"}', values: 5x40}
       - {series: 'holdfast_archive_diverged{cluster="reverted", instance="f"}', values: 0x15 1x25}
+      - {series: 'holdfast_archive_undecided{cluster="copy", instance="h"}', values: 1x15 0x25}
       - {series: 'holdfast_archive_other_writer{cluster="restored", instance="g"}', values: 0x15 1x25}
       - {series: 'holdfast_archive_enabled{cluster="off", instance="d"}', values: 0x40}
       - {series: 'holdfast_archive_newest_index{cluster="off", instance="d"}', values: 0x40}
@@ -503,6 +504,14 @@ tests:
             exp_annotations:
               summary: The archive has writes that the cluster lacks, and new writes are not archived
               description: Its disks were reverted, or a copy of it is running. `holdfast archive status` names the remedies.
+      - alertname: HoldfastArchiveUndecided
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: copy}
+            exp_annotations:
+              summary: The cluster was restored, and archives nothing
+              description: The original had an archive. `holdfast status` shows how to set or decline one.
+      - {alertname: HoldfastArchiveUndecided, eval_time: 20m, exp_alerts: []}
       - {alertname: HoldfastArchiveOtherWriter, eval_time: 10m, exp_alerts: []}
       - alertname: HoldfastArchiveOtherWriter
         eval_time: 20m

@@ -13,6 +13,7 @@
 #include "base/invariant.h"
 #include "base/mem.h"
 #include "command/budget.h"
+#include "command/floors.h"
 #include "command/nest.h"
 #include "common/common.h"
 #include "placement/fork.h"
@@ -139,7 +140,7 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
     const uint64_t *accounts = result && (result->pool || result->is_spare) ? result->accounts : NULL;
     struct hf_slice payload;
     uint16_t op;
-    uint32_t position = 0;
+    uint32_t position = 0, first = reader->header.count <= HF_FLOORS_COMMANDS_MAX ? hf_floors_first_position(s) : 0;
     struct hf_claim claim = {.pool = result ? result->pool : NULL, .cannot_wait = true};
 
     out->claim = &claim;
@@ -157,12 +158,14 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
             claim.account = accounts[position];
             out = claim.account == HF_APPLY_UNWANTED && result->is_spare ? &nobody : all;
         }
-        cx.revision = e->index << 16 | position;
+        cx.revision = e->index << 16 | (first + position);
         hf_prng_seed(&cx.prng, reader->header.seed + position * UINT64_C(0x9e3779b97f4a7c15));
         if (is_sharded && hf_common_refuses_command(&cx, command, payload, out))
             (void)hf_read_bytes(&in, hf_reader_left(&in));
         else
             hf_apply_request(&cx, command, &in, out);
+        if (cx.given_revision == cx.revision)
+            hf_floors_count_token(s);
         hf_feed_changes(feed, s, op, payload);
         if (!hf_reader_done(&in)) {
             snprintf(why, why_size, "entry %" PRIu64 ": command %u (%s) has a malformed payload", e->index, position,

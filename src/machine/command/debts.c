@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "command/common_head.h"
 #include "command/feed.h"
+#include "command/floors.h"
 #include "command/stored_map.h"
 #include "store/items.h"
 
@@ -66,7 +67,7 @@ static void report(struct hf_apply_ctx *cx, uint64_t shards, uint64_t position, 
     struct hf_buf bytes = {0};
 
     hf_buf_put(&bytes, FEED_NAME.ptr, FEED_NAME.len);
-    hf_buf_put_u64(&bytes, cx->revision);
+    hf_buf_put_u64(&bytes, cx->revision - hf_floors_first_position(cx->store));
     hf_buf_put_u64(&bytes, shards);
     hf_buf_put_u64(&bytes, position);
     hf_buf_put_u8(&bytes, is_named);

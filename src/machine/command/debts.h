@@ -24,7 +24,7 @@ uint64_t hf_debts_so_far(struct hf_apply_ctx *cx);
 void hf_debts_recover(struct hf_apply_ctx *cx);
 
 struct hf_debt {
-    uint64_t revision; /* of the command */
+    uint64_t revision; /* of the command, with positions that begin at 0 */
     uint64_t shards;
     uint64_t position; /* or the end of the log, if that is lower */
     bool is_named;     /* later commands may wait for it too */

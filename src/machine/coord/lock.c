@@ -1,15 +1,16 @@
 /* lock.c: locks with fencing tokens (HF.LOCK, HF.UNLOCK, HF.FENCED).
  *
  * A lock is a key of type HF_TYPE_LOCK. Its value is the owner's name, its expiry or lease determines its end, and its
- * version is the token: the revision of the grant, which is greater than that of any earlier grant. The version does
- * not change while the lock is held, even if the holder extends it. No other command changes or copies a lock
- * (HF_ERR_IS_LOCK).
+ * version is the token: the revision of the grant, or a count (command/floors.h). It is greater than that of any
+ * earlier grant, and does not change while the lock is held, even if the holder extends it. No other command changes or
+ * copies a lock (HF_ERR_IS_LOCK).
  *
  * Ownership is decided during apply, by log time. A client cannot know whether it still holds a lock, because its clock
  * or its process may have been paused. HF.FENCED therefore sends the token with a write, which is executed only if the
  * lock is held with this token at that position in the log. */
 #include "acl/caller.h"
 #include "command/args.h"
+#include "command/floors.h"
 #include "command/nest.h"
 #include "command/ops.h"
 #include "command/rows.h"
@@ -64,7 +65,7 @@ static void apply_lock(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     struct hf_slice owner = hf_read_slice(in);
     int64_t ttl_ms = hf_payload_int64(in);
     uint64_t lease_id = hf_read_u64(in);
-    struct hf_row row = {.type = HF_TYPE_LOCK, .version = cx->revision, .value = owner};
+    struct hf_row row = {.type = HF_TYPE_LOCK, .version = hf_floors_token(cx), .value = owner};
     struct hf_row old;
     struct hf_lease lease;
 

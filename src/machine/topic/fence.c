@@ -3,6 +3,7 @@
 
 #include "batch/gaps.h"
 #include "command/common_head.h"
+#include "entry/entry.h"
 #include "store/realms.h"
 #include "topic/state.h"
 
@@ -56,15 +57,31 @@ void hf_topic_fence(struct hf_apply_ctx *cx, int64_t n_steps)
     catalog_put(cx, &c);
 }
 
+void hf_topic_fence_at(struct hf_apply_ctx *cx, struct hf_floor_time time)
+{
+    struct catalog c = catalog_get(cx->store);
+    int64_t stride = hf_store_entered(cx->store) != 0 ? REALM_STRIDE : 1;
+
+    c.restored_ms = cx->now_ms + 1;
+    c.restored_id = last_fenced_id(cx->store, &c);
+    c.gap = 0;
+    c.offset_floor = hf_floor_after(hf_topic_reach(cx->store), time, stride * HF_OFFSET_STEP);
+    catalog_put(cx, &c);
+}
+
 void hf_topic_fence_above(struct hf_apply_ctx *cx, int64_t reach)
 {
     struct catalog c = catalog_get(cx->store);
-    int64_t own = hf_topic_reach(cx->store);
+    int64_t own = hf_topic_reach(cx->store), now_ms = cx->now_ms + hf_store_wall_offset_ms(cx->store);
 
     c.restored_ms = cx->now_ms + 1;
     c.restored_id = UINT64_MAX;
     c.gap = 0;
-    c.offset_floor = (steps_taken(own > reach ? own : reach) + 1) * HF_OFFSET_STEP;
+    reach = own > reach ? own : reach;
+    c.offset_floor = (steps_taken(reach) + 1) * HF_OFFSET_STEP;
+    /* An offset that overtakes the clock could be repeated after a restore. */
+    if (hf_store_level(cx->store) >= HF_LEVEL_HISTORIES && reach / 1000 < now_ms && now_ms < c.offset_floor / 1000)
+        c.offset_floor = now_ms * 1000;
     catalog_put(cx, &c);
 }
 

@@ -8,14 +8,16 @@
 #ifndef HF_TOPIC_FENCE_H
 #define HF_TOPIC_FENCE_H
 
-#include "command/command.h"
+#include "command/floors.h"
 
-/* By default, a gap ends at a multiple of this offset, and is at least half as long. */
+/* Below HF_LEVEL_HISTORIES, a gap ends at a multiple of this offset by default, and is at least half as long. */
 #define HF_OFFSET_STEP INT64_C(1000000000000)
 
 /* The next batch of every topic that exists gets an offset of at least n_steps * HF_OFFSET_STEP; with 0
  * there is no new gap. */
 void hf_topic_fence(struct hf_apply_ctx *cx, int64_t n_steps);
+/* Likewise, with an offset that is derived from the time. */
+void hf_topic_fence_at(struct hf_apply_ctx *cx, struct hf_floor_time time);
 /* Returns the greatest next offset of any partition, or the offset floor if that is greater. */
 int64_t hf_topic_reach(struct hf_store *s);
 /* The next batch of every topic, and of every later one, follows a gap that contains `reach`. */

@@ -188,7 +188,8 @@ void realms_end_recovery(struct hf_apply_ctx *cx, const struct catalog *root)
     if (load_restores(cx->store, NULL) > 0)
         return;
     create_root_rows(cx); /* no realm of the source had written, so only the root has noted the recovery */
-    hf_broker_note_restore(cx, root->offset_floor / HF_OFFSET_STEP, 0);
+    hf_broker_note_restore(
+        cx, hf_floors_first_position(cx->store) != 0 ? -root->offset_floor : root->offset_floor / HF_OFFSET_STEP, 0);
     if (root->gap != 0)
         hf_broker_note_restore(cx, 0, root->gap);
 }
@@ -229,7 +230,9 @@ static void leave_gap(struct hf_apply_ctx *cx, const uint8_t restore[RESTORE_BYT
         catalog_put(cx, &c);
     }
     cx->now_ms = (int64_t)hf_load_u64(restore);
-    if (n_offsets != 0)
+    if (n_steps < 0)
+        hf_topic_fence_at(cx, (struct hf_floor_time){-n_steps, n_offsets});
+    else if (n_offsets != 0)
         hf_topic_leave_gap(cx, n_offsets);
     else
         hf_topic_fence(cx, n_steps);

@@ -53,7 +53,8 @@ bool hf_broker_realm_refuses(struct hf_store *s, enum hf_broker_data kind, int64
 
 #define HF_OP_REALM_RESTORED (HF_OP_FIRST_TENANT + 22) /* `_realm-restored`; no payload */
 
-/* In the root: records `_restored`, or with n_offsets `_restored-gap`, for all realms. */
+/* In the root: records `_restored`, or with n_offsets `_restored-gap`, for all realms. For `_other-history`, the
+ * numbers are those of its hf_floor_time, the first one negated. */
 void hf_broker_note_restore(struct hf_apply_ctx *cx, int64_t n_steps, int64_t n_offsets);
 /* Reports whether the entered realm has yet to apply one of those. */
 bool hf_broker_realm_is_behind(struct hf_store *s);

@@ -20,7 +20,7 @@ struct form {
 
 static const struct form init_form = {"slhi", ""}, add_form = {"slh", "si"}, add_group_form = {"slhs", ""},
                          offsets_form = {"slhlsssi", "silis"}, end_form = {"slhlb", ""}, expire_form = {"s", ""},
-                         restored_form = {"h", ""}, gap_form = {"l", ""};
+                         restored_form = {"h", ""}, gap_form = {"l", ""}, history_form = {"lllb", ""};
 
 static bool is_in_range(char type, int64_t value)
 {
@@ -454,6 +454,37 @@ static void end_clients(struct hf_apply_ctx *cx)
     hf_group_expel_all(cx);
 }
 
+static int plan_other_history(struct hf_plan *plan, const struct hf_args *args)
+{
+    return plan_form(plan, args, &history_form);
+}
+
+/* The masks keep the sums in range. With shards, transactions stay open, because another shard may commit them. */
+static void apply_other_history(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    const int64_t mask = (INT64_C(1) << 44) - 1, then_ms = (cx->now_ms + hf_store_wall_offset_ms(cx->store)) & mask;
+    uint64_t cause = hf_read_u64(in), index = hf_read_u64(in) & (uint64_t)mask;
+    int64_t now_ms = hf_payload_int64(in) & mask;
+    bool has_topics = hf_payload_int64(in) != 0;
+    struct hf_floor_time time = {.now_us = (now_ms != 0 ? now_ms : then_ms) * 1000};
+
+    if (then_ms != 0) /* the empty state of a lost shard has no time */
+        time.age_us = time.now_us - then_ms * 1000;
+    hf_apply_payload_end(in, "a transaction");
+    if (hf_floors_raise(cx, cause, index, time) && has_topics) {
+        unsigned before = hf_broker_enter_to_write(cx);
+
+        if (!hf_stored_is_sharded(cx->store) && hf_common_recovery(cx->store).generation == 0)
+            hf_transaction_forget_all(cx);
+        hf_group_expel_all(cx);
+        hf_realm_spoil_imports(cx->store);
+        hf_topic_fence_at(cx, time);
+        hf_broker_note_restore(cx, -time.now_us, time.age_us);
+        hf_store_select(cx->store, before);
+    }
+    hf_reply_ok(out);
+}
+
 static void apply_realm_restored(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     (void)in;
@@ -528,6 +559,7 @@ const struct hf_command hf_commands_transaction_internal[] = {
     {WRITES("_txn-expire", HF_OP_TRANSACTION_EXPIRE, 2, HF_CMD_TENANT, expire), OF_CLIENT(visit_id, NULL)},
     {WRITES("_restored", HF_OP_RESTORED, 2, 0, restored), .level = HF_LEVEL_RESTORES},
     {WRITES("_restored-gap", HF_OP_RESTORED_GAP, 2, 0, gap), .level = HF_LEVEL_GAPS},
+    {WRITES("_other-history", HF_OP_OTHER_HISTORY, 5, 0, other_history), .level = HF_LEVEL_HISTORIES},
     {WRITES("_realm-restored", HF_OP_REALM_RESTORED, 1, HF_CMD_TENANT, realm_restored), .level = HF_LEVEL_TENANTS},
     {READS("_txn-describe", -1, describe), .slot = slot_zero},
     {READS("_txn-list", 3, list), .slot = slot_zero},

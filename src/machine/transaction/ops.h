@@ -14,6 +14,7 @@ enum hf_transaction_op {
     HF_OP_TRANSACTION_EXPIRE,
     HF_OP_RESTORED,
     HF_OP_RESTORED_GAP,
+    HF_OP_OTHER_HISTORY,
 };
 
 #endif

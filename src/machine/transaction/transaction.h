@@ -25,6 +25,9 @@
  *         shard among several, the other shards know outcomes that it has lost, so transactions end later (shards.h).
  *   WRITE _restored-gap n-offsets                                 -> OK
  *         Follows `_restored 0` if the operator has chosen the size of the gap. See hf_topic_leave_gap.
+ *   WRITE _other-history cause index now-ms has-topics            -> OK
+ *         Follows those, or is logged by a running cluster that has lost writes (hf_floors_raise). now-ms is the
+ *         Unix time, or 0 for that of the entry. has-topics also fences consumers and producers, and leaves a gap.
  *   READ  _txn-describe id...
  *           -> [[error, state, timeout-ms, start time or -1, producer, epoch, [[topic, [partition...]]...]]...]
  *         An error is not followed by the other values. The states have Kafka's names.

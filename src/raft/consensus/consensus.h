@@ -136,6 +136,8 @@ HF_MUST_CHECK int hf_consensus_submit(struct hf_consensus *c, struct hf_log_entr
 /* The member that has applied entries which this log lacks, or 0. While there is one, the owner must refuse the writes
  * of clients. */
 uint64_t hf_consensus_stopped_by(const struct hf_consensus *c);
+/* A number that stands for the losses that the operator has accepted, or 0. */
+uint64_t hf_consensus_accepted_loss(const struct hf_consensus *c);
 
 /* The read gate (docs/internals/consensus.md). cb is called with 0 when the state can answer reads linearizably: a
  * majority of the voters has confirmed, after this call, that no later leader exists, and on_commit has delivered an

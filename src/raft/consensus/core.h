@@ -117,6 +117,7 @@ struct hf_stop {
     uint64_t member;
     struct hf_position entry;
     bool is_lifted;
+    bool needs_fence; /* not if 0.6.0 has lifted it, whose cluster has repeated the numbers long ago */
 };
 
 enum hf_transfer_cause { HF_TRANSFER_NEED, HF_TRANSFER_OPERATOR, HF_TRANSFER_PREFERENCE };

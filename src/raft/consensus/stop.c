@@ -25,6 +25,15 @@ uint64_t hf_consensus_stopped_by(const struct hf_consensus *c)
     return 0;
 }
 
+uint64_t hf_consensus_accepted_loss(const struct hf_consensus *c)
+{
+    uint64_t sum = 0;
+
+    for (const struct hf_stop *s = c->stops.items; s < c->stops.items + c->stops.n; s++)
+        sum += s->needs_fence ? s->entry.index + s->entry.hash : 0;
+    return sum;
+}
+
 void hf_consensus_describe_stop(const struct hf_consensus *c, char name[HF_NODE_NAME_BYTES], char *out, size_t size)
 {
     uint64_t id = hf_consensus_is_leader(c) ? hf_consensus_stopped_by(c) : 0;
@@ -52,7 +61,7 @@ static struct hf_buf *encode(struct hf_consensus *c)
     for (const struct hf_stop *s = c->stops.items; s < c->stops.items + c->stops.n; s++) {
         hf_buf_put_u64(buf, s->member);
         hf_position_put(buf, s->entry);
-        hf_buf_put_u8(buf, s->is_lifted);
+        hf_buf_put_u8(buf, s->needs_fence ? 2 : s->is_lifted);
     }
     return buf;
 }
@@ -83,9 +92,10 @@ static bool merge(struct hf_consensus *c, const struct hf_stop *stop)
 
     for (struct hf_stop *s = c->stops.items; s < c->stops.items + c->stops.n; s++) {
         if (s->member == stop->member && memcmp(&s->entry, &stop->entry, sizeof s->entry) == 0) {
-            bool is_news = stop->is_lifted && !s->is_lifted;
+            bool is_news = (stop->is_lifted && !s->is_lifted) || (stop->needs_fence && !s->needs_fence);
 
             s->is_lifted |= is_news;
+            s->needs_fence |= stop->needs_fence;
             return is_news;
         }
         if (s->is_lifted && (!lifted || s->entry.term < lifted->entry.term))
@@ -107,9 +117,12 @@ static bool merge_all(struct hf_consensus *c, struct hf_slice bytes)
 
     while (!in.failed && !hf_reader_done(&in)) {
         struct hf_stop s = {.member = hf_read_u64(&in)};
+        uint8_t lifted;
 
         s.entry = hf_position_read(&in);
-        s.is_lifted = hf_read_u8(&in) != 0;
+        lifted = hf_read_u8(&in);
+        s.is_lifted = lifted != 0;
+        s.needs_fence = lifted == 2;
         /* The lineage is incomplete until the core has started. */
         if (!in.failed && s.member != 0 && (!c->is_raft_open || check(c, s.entry) != HF_ENTRY_PRESENT))
             is_news |= merge(c, &s);
@@ -152,7 +165,7 @@ bool hf_consensus_lift_stop(struct hf_consensus *c, char *reply, size_t size)
         return false;
     HF_LOG_WARN("consensus", "writes resume without the entries that the leader lacks", "member=%" PRIu64, member);
     for (uint32_t i = 0; i < c->stops.n; i++)
-        c->stops.items[i].is_lifted = true;
+        c->stops.items[i].is_lifted = c->stops.items[i].needs_fence = true;
     publish(c);
     return true;
 }

@@ -136,8 +136,9 @@ struct hf_archiver_summary {
  * is the error unless this shard has one. The other fields concern this node's shard. */
 struct hf_archiver_status {
     const struct hf_archiver_summary *summary; /* NULL with one shard; valid until the next event */
-    char url[HF_ARCHIVER_URL_BYTES];           /* "" = the cluster has no archive, and all other fields are 0 */
+    char url[HF_ARCHIVER_URL_BYTES];           /* "" = no archive; only inherited_url may be set */
     char endpoint[HF_ARCHIVER_ENDPOINT_BYTES]; /* that the cluster has recorded; "" = Amazon S3, or none */
+    char inherited_url[HF_ARCHIVER_URL_BYTES]; /* without `url`: see hf_archiver_is_foreign; or "" */
     char history[33];
     char key_id[17]; /* of this node; "" = no encryption */
     struct hf_archiver_progress progress;
@@ -165,6 +166,9 @@ void hf_archiver_close(struct hf_archiver *a);
 void hf_archiver_status(struct hf_archiver *a, struct hf_archiver_status *out);
 /* The ID of the key that the cluster has recorded for its archive, or "". Valid until the next event. */
 const char *hf_archiver_key_id(const struct hf_archiver *a);
+/* Whether the cluster's objects may belong to another one: its archive has diverged, or it was restored from a cluster
+ * with an archive, and the operator has neither set nor declined one. Such a restore stores "\nURL" as the setting. */
+bool hf_archiver_is_foreign(const struct hf_archiver *a);
 /* Appends the fields of a shard as NAME=VALUE,... */
 void hf_archiver_format_shard(const struct hf_archiver_shard *shard, struct hf_buf *out);
 /* Whether the cluster has an archive that lacks this entry. If so, the leader is asked to write it at once. */

@@ -70,6 +70,30 @@ void archiver_divergence_on_commit(struct hf_archiver *a, const struct hf_log_en
         d->first_write = hf_archive_mark_of(e);
 }
 
+static void on_fenced(struct hf_propose_req *req, enum hf_fate fate, struct hf_slice reply)
+{
+    struct divergence *d = req->data;
+
+    d->is_fencing = false;
+    d->is_fenced = fate == HF_FATE_APPLIED && hf_reply_first_tag(reply) != HF_REPLY_ERROR;
+}
+
+/* Clients may have seen the numbers of the archive. The witness is stored afterwards, so that this happens once, and a
+ * copy that keeps writing cannot disturb the consumers of this cluster again. */
+void archiver_divergence_found(struct hf_archiver *a, uint64_t index)
+{
+    struct divergence *d = &a->divergence;
+    struct hf_archive_mark stored;
+
+    d->is_fenced = (d->is_fenced && d->is_found) || hf_state_level(a->parts.state) < HF_LEVEL_HISTORIES ||
+                   (read_witness(a, &stored) && stored.index == 0);
+    d->is_found = true;
+    if (d->is_fenced || d->is_fencing)
+        return;
+    d->fence = (struct hf_propose_req){.data = d, .cb = on_fenced};
+    d->is_fencing = hf_dispatcher_leave_history(a->parts.dispatcher, &d->fence, 0, index) == 0;
+}
+
 void archiver_divergence_tick(struct hf_archiver *a)
 {
     struct hf_archive_mark stored, mark = {0};
@@ -84,7 +108,7 @@ void archiver_divergence_tick(struct hf_archiver *a)
         return;
     }
     if (a->divergence.is_found) {
-        is_due = !is_stored || stored.index != 0;
+        is_due = a->divergence.is_fenced && (!is_stored || stored.index != 0);
     } else {
         mark = archiver_witness(a);
         is_due = !is_stored && mark.index != 0 && a->progress.archived_index == 0 &&

@@ -62,7 +62,9 @@ struct digests {
 
 /* See divergence.c. */
 struct divergence {
-    bool is_found;                      /* by this node in its present role */
+    bool is_found;              /* by this node in its present role */
+    bool is_fenced, is_fencing; /* `_other-history` was applied since; is in progress */
+    struct hf_propose_req fence;
     char *setting;                      /* the value of SETTING_WITNESS, or NULL */
     uint64_t start_index;               /* the end of the journal at the start of this node */
     struct hf_archive_mark first_write; /* after that; index 0 = none yet */
@@ -180,6 +182,8 @@ bool archiver_has_diverged(const struct hf_archiver *a);
 /* A committed write of this cluster that a diverged history lacks, even if the journal no longer has it; or index 0. */
 struct hf_archive_mark archiver_witness(const struct hf_archiver *a);
 void archiver_divergence_on_commit(struct hf_archiver *a, const struct hf_log_entry *e);
+/* On the leader: the history has diverged, and ends at this index. */
+void archiver_divergence_found(struct hf_archiver *a, uint64_t index);
 /* On the leader: writes or deletes SETTING_WITNESS. */
 void archiver_divergence_tick(struct hf_archiver *a);
 void archiver_explain_divergence(const struct hf_archiver *a, const struct target *t, const struct hf_archive_log *last,

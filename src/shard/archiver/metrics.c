@@ -175,6 +175,7 @@ static void set_gauges(struct hf_archiver_metrics *m, const struct hf_archiver_s
         const char *help;
     } gauges[] = {
         {"archive_enabled", s->url[0] != 0, "1 if the cluster has an archive"},
+        {"archive_undecided", s->inherited_url[0] != 0, "1 if a restored cluster has yet to set or decline an archive"},
         {"archive_failing", s->error[0] != 0, "1 if the leader's last upload, base backup or pruning has failed"},
         {"archive_diverged", s->has_diverged, "1 if the archive has writes that this cluster lacks"},
         {"archive_unusable", s->node_error[0] != 0, "1 if this node could not use the archive as the leader"},
@@ -211,4 +212,11 @@ void hf_archiver_publish(struct hf_archiver_metrics *m, const struct hf_archiver
     hf_buf_printf(info, "archive_enabled:%d\r\n", status->url[0] != 0);
     if (status->url[0] != 0)
         put_info(info, status);
+    if (status->inherited_url[0] == 0)
+        return;
+    put_line(info, "archive_inherited_url", status->inherited_url);
+    hf_buf_printf(info, "archive_warning:nothing is archived or moved to the tier since the restore. If this cluster "
+                        "replaces the original, run CONFIG SET archive ");
+    put_text(info, status->inherited_url);
+    hf_buf_printf(info, "; otherwise set another archive, or \"\" for none\r\n");
 }

@@ -4,7 +4,7 @@
 
 #include "archiver/archiver.h"
 
-#define HF_ARCHIVER_GAUGES 19
+#define HF_ARCHIVER_GAUGES 20
 
 /* Zero it, and set `stats`. The gauges are registered at their first update. */
 struct hf_archiver_metrics {

@@ -1,6 +1,7 @@
 /* status.c: errors, the status of the archive, and its form as the reply of HF.ARCHIVE STATUS. */
 #include "archiver/internal.h"
 
+#include "base/drill.h"
 #include "base/log.h"
 
 #include <inttypes.h>
@@ -52,12 +53,23 @@ void archiver_update_newest(struct hf_archiver *a)
     }
 }
 
+static const char *inherited_url(const struct hf_archiver *a)
+{
+    return a->setting && *a->setting == '\n' && !hf_drill_is_on() ? a->setting + 1 : "";
+}
+
+bool hf_archiver_is_foreign(const struct hf_archiver *a)
+{
+    return *inherited_url(a) || archiver_has_diverged(a);
+}
+
 void archiver_own_status(struct hf_archiver *a, struct hf_archiver_status *out)
 {
     struct hf_consensus_status status;
     uint64_t from;
 
     memset(out, 0, sizeof *out);
+    snprintf(out->inherited_url, sizeof out->inherited_url, "%s", inherited_url(a));
     if (!*a->policy.url)
         return;
     hf_consensus_status(a->parts.consensus, &status);

@@ -340,7 +340,7 @@ static void refuse_foreign(struct upload *u)
     char why[HF_ARCHIVER_ERROR_BYTES];
 
     if (leads(u))
-        u->a->divergence.is_found = true;
+        archiver_divergence_found(u->a, u->last.last_index);
     end_bases(u);
     archiver_explain_divergence(u->a, u->target, &u->last, why);
     fail(u, why);

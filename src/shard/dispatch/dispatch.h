@@ -82,6 +82,9 @@ void hf_dispatcher_on_setting(struct hf_dispatcher *d, struct hf_slice name, str
 bool hf_dispatcher_is_paused(struct hf_dispatcher *d);
 /* On the leader: reports whether the log may contain a change of the map or of users that is not applied yet. */
 bool hf_dispatcher_has_unapplied_change(struct hf_dispatcher *d);
+/* Proposes `_other-history` (transaction/transaction.h), like hf_propose. It needs HF_LEVEL_HISTORIES. */
+HF_MUST_CHECK int hf_dispatcher_leave_history(struct hf_dispatcher *d, struct hf_propose_req *op, uint64_t cause,
+                                              uint64_t index);
 /* For state.on_feed. */
 void hf_dispatcher_on_feed(struct hf_dispatcher *d, struct hf_slice records);
 /* Runs a LOCAL command that HF.NODE has requested. The user's permissions have been checked. */

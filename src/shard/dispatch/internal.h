@@ -292,6 +292,11 @@ struct hf_dispatcher {
         bool have_changed;
     } rights;
 
+    /* history.c */
+    struct {
+        uint64_t cause, term; /* of the last `_other-history` that was proposed */
+    } loss;
+
     /* owner.c */
     bool is_sharded; /* false without a replica */
     bool is_recovering;
@@ -657,6 +662,10 @@ void hf_dispatch_end_change(struct hf_dispatcher *d, const struct hf_dispatch_re
 struct hf_slice hf_dispatch_sender(const struct hf_dispatch_req *req);
 /* Sets the user of a request for another node. */
 void hf_dispatch_name_user(const struct hf_dispatch_req *req, struct hf_request *out);
+
+/* history.c */
+/* On the leader, before each write: reports whether it must be refused with REVERTED. */
+bool hf_dispatch_is_reverted(struct hf_dispatcher *d);
 
 /* owner.c */
 void hf_dispatch_on_map(struct hf_dispatcher *d);

@@ -68,7 +68,7 @@ enum hf_clearance hf_dispatch_clear_sql(struct hf_dispatch_req *req, bool grows)
     }
     if (hf_dispatch_is_refused(req))
         return HF_CLEARANCE_NEVER;
-    if (hf_consensus_stopped_by(d->consensus) != 0) {
+    if (hf_dispatch_is_reverted(d)) {
         hf_dispatch_set_cause(req, HF_CAUSE_REVERTED);
         return HF_CLEARANCE_NEVER;
     }

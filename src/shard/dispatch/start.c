@@ -366,7 +366,7 @@ static enum hf_wait admit_write(struct hf_dispatcher *d, struct hf_lane *lane, s
 
     if (!hf_dispatch_may_start(lane, kind, writer, term))
         return WAIT_LANE;
-    if (hf_consensus_stopped_by(d->consensus) != 0)
+    if (hf_dispatch_is_reverted(d))
         return fail_first(req, HF_CAUSE_REVERTED, 0);
     if ((req->user || req->command->flags & HF_CMD_RIGHTS || hf_dispatch_depends_on_map(req)) &&
         hf_dispatch_is_barred(d))

@@ -21,6 +21,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/budget.h"
+#include "command/floors.h"
 #include "entry/senders.h"
 #include "trace/trace.h"
 
@@ -491,7 +492,7 @@ int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan
         return HF_E_BUSY;
     b = open_batch(p);
     hf_weigh(&weight, plan->op, hf_buf_slice(&plan->payload));
-    if (b->n_commands == HF_ENTRY_COMMANDS_MAX ||
+    if (b->n_commands == HF_FLOORS_COMMANDS_MAX ||
         (b->n_commands > 0 && b->weight_bytes + weight.bytes > HF_ENTRY_WEIGHT_MAX) ||
         (b->n_commands > 0 && hf_entry_size(&b->writer) + b->senders.runs.len + bytes > p->config.entry_bytes_max)) {
         hf_list_append(&p->queued, &b->in_list);

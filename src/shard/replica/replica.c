@@ -580,6 +580,11 @@ static const char *archive_key_id(void *data)
     return hf_archiver_key_id(((struct hf_replica *)data)->archiver);
 }
 
+static bool is_foreign(void *data)
+{
+    return hf_archiver_is_foreign(((struct hf_replica *)data)->archiver);
+}
+
 static void open_archiver(struct hf_replica *node)
 {
     struct hf_archiver_parts parts = {.env = node->env,
@@ -845,6 +850,7 @@ static void open_services(struct hf_replica *node)
     node->reaper =
         hf_reaper_open(&(struct hf_reaper_parts){node->env, node->state, node->proposer, node->dispatcher, node->mesh});
     node->config.tier.archive_key_id = archive_key_id;
+    node->config.tier.is_foreign = is_foreign;
     node->config.tier.data = node;
     node->tier = hf_tier_open(node->broker, &node->config.tier);
     open_tables(node);

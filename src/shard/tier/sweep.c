@@ -116,7 +116,7 @@ static void on_found(void *data, bool is_valid)
 {
     struct sweeper *w = data;
 
-    if (!is_valid || atomic_load(&w->tier->is_stopped)) {
+    if (!is_valid || atomic_load(&w->tier->is_stopped) || w->tier->config.is_foreign(w->tier->config.data)) {
         hf_duty_done(&w->duty, SETTLE_MS);
         return;
     }

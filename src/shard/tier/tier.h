@@ -25,8 +25,9 @@ struct hf_tier_config {
     uint64_t grace_ms;               /* how long an abandoned object stays, for the backups that refer to it */
     uint64_t cache_bytes;            /* 0 = HF_TIER_CACHE_BYTES */
     const struct hf_keys *keys;      /* borrowed; NULL = this node has none */
-    /* The ID of the key that the cluster has recorded for its archive, or "". The replica sets these two. */
+    /* The ID of the key that the cluster has recorded for its archive, or "". The replica sets these three. */
     const char *(*archive_key_id)(void *data);
+    bool (*is_foreign)(void *data); /* see hf_archiver_is_foreign; meanwhile the tier is only read */
     void *data;
 };
 

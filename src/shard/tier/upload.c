@@ -348,6 +348,8 @@ static void on_state(void *data, bool is_valid)
         announce(u);
     } else if (!tier_is_writable(u->tier)) {
         hf_duty_done(&u->duty, HF_DUTY_IDLE);
+    } else if (u->tier->config.is_foreign(u->tier->config.data)) {
+        hf_duty_done(&u->duty, SETTLE_MS);
     } else if (tier_lacks_key(u->tier, hf_buf_slice(&keys.buf), why, sizeof why)) {
         tier_report_failure(u->tier, OPERATION_UPLOAD, why);
         end_round(u, true);

@@ -317,7 +317,7 @@ static void count_write(void *data, uint16_t op)
     uint64_t *n = data;
 
     *n += op != HF_OP_LEVEL && op != HF_OP_SUBSCRIBERS && op != HF_OP_NODE_PASSWORD && op != HF_OP_RESTORED &&
-          op != HF_OP_RESTORED_GAP && op != HF_OP_CONFIGURE;
+          op != HF_OP_RESTORED_GAP && op != HF_OP_OTHER_HISTORY && op != HF_OP_CONFIGURE;
 }
 
 int hf_tool_inspect(struct hf_tool *tool, int argc, char **argv)

@@ -55,6 +55,8 @@ static void print_help(void)
            "      --name NAME             name of the node, if its settings have one\n"
            "      --peer-address H:P      address at which its peers will reach it (127.0.0.1:17379)\n"
            "      --cluster-id WORD       derive the cluster's id from this word (default: random)\n" HF_FENCE_HELP
+           "      --keep-archive          continue the original's archive, for a cluster that replaces it\n"
+           "      --no-archive            clear that setting (default: upload nothing, and warn until it is set)\n"
            "      --quiet                 do not show progress\n\n");
     printf(
         "Of several shards, FILE is the directory of their backup, and of an ARCHIVE it takes the last restore point\n"
@@ -384,8 +386,8 @@ static void print_next(const struct hf_restore_plan *plan, const struct hf_resto
     hf_buf_printf(&out, "\n\n");
     hf_fence_describe(&restored->fence, &out);
     if (plan->moment)
-        hf_buf_printf(&out, "\nKeys whose time to live has ended since that moment expire at the start.\n"
-                            "The cluster keeps the setting archive, and writes a new history there.");
+        hf_buf_printf(&out, "\nKeys whose time to live has ended since that moment expire at the start.");
+    hf_fence_describe_archive(&restored->fence, &out);
     hf_restore_put_records(restored, &out);
     if (is_of_root) {
         hf_buf_printf(&out,
@@ -574,6 +576,7 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
     struct hf_restore_plan plan = {.name = "", .address = "127.0.0.1:17379", .cluster_word = "", .id = 1};
     struct hf_restore_paths paths;
     char digits[24];
+    bool keeps_archive = false, has_no_archive = false;
     const struct hf_option options[] = {
         {"--dir", .text = &plan.dir},
         {"--topics-dir", .text = &plan.topics_dir},
@@ -586,6 +589,8 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
         {"--id", .number = &plan.id, .low = 1, .high = ID_MAX},
         {"--quiet", .flag = &plan.in.from.is_quiet},
         HF_FENCE_OPTIONS(&plan.fence),
+        {"--keep-archive", .flag = &keeps_archive},
+        {"--no-archive", .flag = &has_no_archive},
         {"--skip-damaged-records", .flag = &plan.skips_damaged_records},
         HF_MOMENT_OPTIONS(&plan.in.from),
         HF_TIER_OPTIONS(&plan.in.from),
@@ -603,6 +608,10 @@ int hf_tool_restore(struct hf_tool *tool, int argc, char **argv)
     }
     if (!hf_fence_check_options(&plan.fence))
         return HF_TOOL_USAGE;
+    if (keeps_archive && has_no_archive)
+        return hf_tool_fail(HF_TOOL_USAGE, "--keep-archive contradicts --no-archive");
+    if (!keeps_archive)
+        plan.fence.archive = has_no_archive ? HF_FENCE_NO_ARCHIVE : HF_FENCE_SUSPEND_ARCHIVE;
     if (plan.in.from.shard && plan.in.from.base == 0)
         return hf_tool_fail(
             HF_TOOL_USAGE,

@@ -329,6 +329,7 @@ static bool create_node(struct restoring *r, uint32_t i, const char *dir, const 
                                *plan->cluster_word ? plan->cluster_word : cluster_word, &fence.start, database, seed,
                                r->why, sizeof r->why);
     r->lowest.has_gap = fence.has_gap;
+    r->lowest.is_archive_suspended = fence.is_archive_suspended;
     if (i == 0 || fence.start.index < r->lowest.start.index)
         r->lowest.start.index = fence.start.index;
     hf_log_entry_unref(fence.start.entry);
@@ -501,8 +502,7 @@ static void put_instant(const struct restoring *r, struct hf_buf *out)
     hf_buf_printf(out, "\nThey have the state at the restore point of %s.\n\n",
                   hf_time_format(r->plan->point->time_ms, time));
     hf_fence_describe(&r->lowest, out);
-    hf_buf_printf(out, "\nKeys whose time to live has ended since that moment expire at the start.\n"
-                       "The cluster keeps the setting archive, and each shard writes a new history there.");
+    hf_buf_printf(out, "\nKeys whose time to live has ended since that moment expire at the start.");
 }
 
 static void print_next(const struct restoring *r)
@@ -514,6 +514,7 @@ static void print_next(const struct restoring *r)
     hf_tool_print_word(&out, plan->dir);
     if (plan->point)
         put_instant(r, &out);
+    hf_fence_describe_archive(&r->lowest, &out);
     hf_buf_put(&out, r->remarks.data, r->remarks.len);
     hf_buf_printf(&out, "\n\nStart the nodes, without --peers, with --listen and their other settings:\n  holdfastd ");
     if (plan->join)

@@ -111,9 +111,9 @@ static bool restore_node(const struct hf_dev *d, uint32_t n, const char *file, c
                                       {"--only", restore_id ? shard : NULL},
                                       {"--name", n > 1 ? name : NULL},
                                       {"--join", n > 1 ? first : NULL}};
-    const char *words[2 * (sizeof options / sizeof options[0]) + 3] = {"restore", file};
+    const char *words[2 * (sizeof options / sizeof options[0]) + 4] = {"restore", file, "--no-archive"};
 
-    for (size_t i = 0, n_words = 2; i < sizeof options / sizeof options[0]; i++) {
+    for (size_t i = 0, n_words = 3; i < sizeof options / sizeof options[0]; i++) {
         if (options[i][1]) {
             words[n_words++] = options[i][0];
             words[n_words++] = options[i][1];

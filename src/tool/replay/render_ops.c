@@ -1139,6 +1139,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_TRANSACTION_EXPIRE] = ROW("$ b", .flags = BOOKKEEPING),
     [HF_OP_RESTORED] = ROW("$ i", .flags = BOOKKEEPING),
     [HF_OP_RESTORED_GAP] = ROW("$ i", .flags = BOOKKEEPING),
+    [HF_OP_OTHER_HISTORY] = ROW("$ iiii", .flags = BOOKKEEPING),
     [HF_OP_REALM_RESTORED] = ROW("$", .flags = BOOKKEEPING),
     [HF_OP_FORK] = ROW("$ w", .flags = BOOKKEEPING),
 

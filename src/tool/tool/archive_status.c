@@ -127,7 +127,7 @@ void hf_archive_print_json(struct hf_buf *out, const redisReply *info)
     const char *line = info->str;
     char separator = '{';
 
-    if (hf_info_number(info, "archive_enabled") == 0) {
+    if (hf_info_number(info, "archive_enabled") == 0 && hf_info_field(info, "archive_warning").len == 0) {
         hf_buf_printf(out, "null");
         return;
     }
@@ -248,7 +248,7 @@ static int print_status(const struct hf_tool *tool, const redisReply *info)
     } else if (is_enabled) {
         print_details(info);
     }
-    if (!is_enabled)
+    if (!is_enabled && (tool->style == HF_TOOL_JSON || !print_text(info, "warning: ", "archive_warning")))
         hf_tool_error("%s",
                       hf_info_field(info, "archive_enabled").len != 0
                           ? "the cluster has no archive; CONFIG SET archive DIRECTORY|s3://BUCKET/PREFIX starts one"

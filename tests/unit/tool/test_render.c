@@ -242,6 +242,7 @@ static const char *const examples[][2] = {
     {"_txn-end t 1 2 3 1", "!_TXN-END t 1 2 3 1"},
     {"_txn-expire t", "!_TXN-EXPIRE t"},
     {"_restored 1", "!_RESTORED 1"},
+    {"_other-history 1 2 3 1", "!_OTHER-HISTORY 1 2 3 1"},
     {"_restored-gap 9", "!_RESTORED-GAP 9"},
     {"_realm-restored", "!_REALM-RESTORED"},
 

@@ -50,6 +50,23 @@ START_TEST(the_first_write_applies_all_restores_once)
 }
 END_TEST
 
+/* R110 */
+START_TEST(offsets_stay_apart_from_a_history_that_is_ahead_of_the_clock)
+{
+    fill(1, 1);
+    fx.realm = 0;
+    expect("[0 0]", "HF.PRODUCE t VALUE a");
+    expect("OK", "_other-history 7 0 4000000000000 1");
+    expect("[0 4000000000000000]", "HF.PRODUCE t VALUE b");
+    expect("OK", "_other-history 7 0 5000000000000 1"); /* a repetition */
+    expect("[0 4000000000000001]", "HF.PRODUCE t VALUE c");
+    expect("OK", "_other-history 0 0 1 1"); /* the clock is wrong */
+    expect("[0 4001000000000002]", "HF.PRODUCE t VALUE d");
+    fx.realm = 1;
+    expect("[0 4032000000000000]", "HF.PRODUCE t VALUE b");
+}
+END_TEST
+
 static bool release(uint64_t realm)
 {
     bool is_done;
@@ -240,6 +257,7 @@ void add_realm_tests(TCase *tc)
     tcase_add_test(tc, a_segment_counts_with_its_file);
     tcase_add_test(tc, trimmed_blocks_do_not_accumulate_in_a_file);
     tcase_add_test(tc, the_first_write_applies_all_restores_once);
+    tcase_add_test(tc, offsets_stay_apart_from_a_history_that_is_ahead_of_the_clock);
     tcase_add_test(tc, segments_are_released_in_steps);
     tcase_add_test(tc, a_lost_segment_is_found_in_its_realm);
     tcase_add_test(tc, producers_and_transactional_ids_are_bounded);

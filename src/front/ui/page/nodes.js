@@ -71,7 +71,7 @@ export function leader_problems(leading) {
         found.push(['warn', `The loss of zone ${leading.critical_zone} would leave the voters without a majority.`]);
     if (leading?.leader_zones_note)
         found.push(['warn', `The leader is not in the first of leader-zones: ${leading.leader_zones_note}.`]);
-    if (leading?.archive_enabled === '1' && leading.archive_warning)
+    if (leading?.archive_warning)
         found.push([leading.archive_diverged === '1' ? 'bad' : 'warn', `Archive: ${leading.archive_warning}`]);
     return found;
 }
