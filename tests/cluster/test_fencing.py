@@ -13,7 +13,7 @@ from hrana_wire import Stream, refusal
 from kafka_clients import COMMIT, HEARTBEAT, JOIN, SYNC, Producer, ask
 from kafka_wire import INIT_PRODUCER_ID, Kafka, batch, encode
 from releases import old_server
-from replies import as_map, error_of
+from replies import as_map, error_of, pipeline
 
 STEP = 10 ** 12  # HF_OFFSET_STEP
 OUT_OF_RANGE, UNKNOWN_MEMBER, OUT_OF_ORDER, INVALID_TXN_STATE, INVALID_MAPPING = 1, 25, 45, 48, 49
@@ -328,6 +328,9 @@ def test_no_restore_repeats_the_numbers_of_an_earlier_one():
         token = node.call("HF.LOCK", "lock", 60000, "OWNER", "me")
         assert token > max(last[:2]) and node.call("HF.LOCK", "lock", 60000, "OWNER", "me") == token
         assert node.call("HF.FENCED", "lock", token, "SET", "k", 1) == "OK"
+        conn = node.conn()
+        conn.call("HF.UNLOCK", "lock", token)
+        assert pipeline(conn, ("WATCH", "lock"), ("MULTI",), ("DEL", "k"), ("EXEC",))[-1] == [1], "a token is no index"
         c.add("other").wait_ready()
         c.same_digest()
 

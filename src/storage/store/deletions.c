@@ -74,10 +74,13 @@ static void note(struct hf_store *s, struct spot spot, uint64_t index)
     d->is_changed[spot.offset / BLOCK_BYTES] = true;
 }
 
+/* The version of a lock is its token, which need not contain an index. */
 void deletions_note_key(struct hf_store *s, const struct row *r)
 {
+    uint64_t index = row_type(r) == HF_TYPE_LOCK ? s->meta.applied_index + 1 : row_version(r) >> 16;
+
     if (row_is_in_realm(r) ? keyspace_of_key(row_key(r)) != KEYSPACE_OWN : hash_database(r->hash) != HF_DATABASE_BROKER)
-        note(s, spot_of(r->hash, 0, KEY_CELLS), row_version(r) >> 16);
+        note(s, spot_of(r->hash, 0, KEY_CELLS), index);
 }
 
 void deletions_note_database(struct hf_store *s, unsigned database)
