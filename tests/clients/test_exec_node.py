@@ -139,6 +139,22 @@ def each_program_without_sqlite_is_undisturbed(app):
     assert app.run(restrict, "-p", "7").stdout == app.run("-p", "7", NODE_OPTIONS=restrict).stdout == "7\n"
 
 
+def each_returned_row_is_stored(app):
+    """R875. The SQLite of better-sqlite3 cannot commit early, so it needs the script."""
+    name = app.write("a.cjs", """
+        if (process.argv[2]) new Database(':memory:').loadExtension(process.argv[2]).close();
+        const db = new Database('app.db'), write = db.prepare('INSERT INTO t VALUES (?) RETURNING item');
+        for (const row of write.iterate('a')) {
+            console.log(row.item, new Database('app.db').prepare('SELECT count(*) AS n FROM t').get().n);
+            break;
+        }
+        console.log(write.get('b').item);""")
+    assert app.run(name).stdout == "a 1\nb\n" and app.stored() == ["a", "b"]
+    if app.driver.name != "node_sqlite":
+        done = app.run(name, LIBRARY, status=1, tool=app.install("earlier", LIBRARY))
+        assert "use RETURNING only in a transaction" in done.stderr and app.stored() == ["a", "b"], done
+
+
 def better_sqlite3_names_a_library_that_does_not_load(app):
     app.install("broken", SCRIPT)
     done = app.run(app.write("a.cjs", "new Database('local.db').exec('CREATE TABLE t(n)'); insert('a');"), status=1,

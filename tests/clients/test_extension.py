@@ -33,7 +33,7 @@ ALEMBIC = "holdfast exec -- python3 -m alembic"
 RAKE = "holdfast exec --links db -- rake"
 ARTISAN = "holdfast exec --links database -- php artisan"
 JAVA = "java -XX:TieredStopAtLevel=1 -cp .:/usr/share/java/sqlite-jdbc.jar Main"
-NODE = "env HOLDFAST_LINKS=$PWD node main.js"
+NODE = "holdfast exec -- node main.js"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -428,7 +428,7 @@ def rails_function_that_throws_or_is_direct_only(app):
 
 
 def node_function_that_throws(app):
-    check_throwing_function(app, "env HOLDFAST_LINKS=$PWD node", "f.js", """
+    check_throwing_function(app, "holdfast exec -- node", "f.js", """
         import { db } from './orders.js';
         db.function('lower', { deterministic: true }, (a) => a.replace(/[A-Z]/g, (c) => c.toLowerCase()));
         try { db.exec("INSERT INTO names VALUES ('thrown')"); } catch {}

@@ -68,7 +68,8 @@ def jdbc(mode):
 
 
 def node(name, mode, verbs, program="$CURRENT_NODE", packages="node-current"):
-    return Driver(f"node_{name}", f"{program} {PROGRAMS}/main.mjs {mode}", verbs, is_preloaded=False,
+    script = f"--require {os.path.dirname(LIBRARY)}/holdfast-sqlite.cjs" if mode != "builtin" else ""
+    return Driver(f"node_{name}", f"{program} {script} {PROGRAMS}/main.mjs {mode}", verbs, is_preloaded=False,
                   build=f"ln -s {HERE}/extension/{packages}/node_modules .")
 
 
@@ -105,17 +106,6 @@ def cases(drivers, forms, failures, finding):
 # A case is a driver, a form, a failure and a finding. These failures cannot be known before the commit:
 UNFORESEEN = "failing_command lost_writer outage_in_commit"
 UNPREVENTABLE = set().union(
-    # A statement with RETURNING that is not fetched to its end commits in sqlite3_reset or sqlite3_finalize. These
-    # drivers ignore the result. The test still requires that their next write fails.
-    cases("php_debian_pdo php_current_pdo ruby_sqlite3 jdbc_pooled node_better_12 node_better_13 node_drizzle",
-          "returning_one", UNFORESEEN, "lost"),
-    cases("python_debian_isolation_none python_current_autocommit_true python_debian_django python_current_django "
-          "php_debian_pdo php_current_pdo php_debian_laravel php_current_laravel go_mattn",
-          "returning_run", UNFORESEEN, "lost"),
-    # These report it. The library cannot tell them from the others, so their next write fails too.
-    cases("go_mattn node_builtin", "returning_one", f"{UNFORESEEN} outage_after_commit", "the next write is refused"),
-    cases("jdbc_pooled node_better_12 node_better_13 node_drizzle node_builtin",
-          "returning_run", f"{UNFORESEEN} outage_after_commit", "the next write is refused"),
     # The library recognizes autocommit=False because such a connection never reads outside a transaction.
     cases("python_current_autocommit_switched", "without_rollback", f"{UNFORESEEN} outage_after_commit size_limit",
           "a later transaction is misreported"),
@@ -352,12 +342,8 @@ def write_succeeds(s):
     return is_believed
 
 
-def check_afterwards(s, has_missed_failure):
+def check_afterwards(s):
     require(s.statement("all", "SELECT tag FROM tags") == len(s.stored()), "a later read is wrong")
-    if has_missed_failure:
-        require(not write_succeeds(s), "the failure stays silent")
-    elif not write_succeeds(s):
-        yield "the next write is refused"
     require(write_succeeds(s), "later writes fail")
     check_transactions(s, must_succeed=True)
 
@@ -377,7 +363,7 @@ def check_write(s, form, failure):
             require(write_succeeds(s) or s.name == "jdbc_pooled", "a write needs a rollback first")
         check_transactions(s, must_succeed=False)
         s.ask("rollback")
-    yield from check_afterwards(s, has_missed_failure=is_believed and tag in tags)
+    check_afterwards(s)
 
 
 def check_query(s, verb, failure):
@@ -387,7 +373,7 @@ def check_query(s, verb, failure):
     heal(s)
     if n_rows is not None:
         yield "incomplete"
-    yield from check_afterwards(s, has_missed_failure=False)
+    check_afterwards(s)
 
 
 def explore(driver, server):

@@ -1,26 +1,29 @@
 #!/usr/bin/env python3
-"""The SQLite extension refuses writes whose commit would fail, and keeps a driver in step after a failure (R723, R875,
-R876). tests/clients has the same with real drivers."""
+"""The SQLite extension reports no write before its commit, and keeps a driver in step after a failure (R723, R875).
+tests/clients has the same with real drivers."""
 import signal
 
 import tenants
 from extension import Program, uri
-from extension_scenes import C_API, INCR, Scene, failure, fill, scene
+from extension_scenes import C_API, INCR, Scene, failure, fill, raised, scene
 from harness import Cluster, run_tests, wait_for
 from shards import Sharded
 
 RETURNING = "INSERT INTO t(pad) VALUES (zeroblob(3000)) RETURNING id"
 # Runs a statement as a driver does that fetches one row, and ignores the result of sqlite3_finalize.
 FIRST_ROW = C_API + """
+statements = []
+def start(sql):
+    statements.append(ctypes.c_void_p())
+    assert lib.sqlite3_prepare_v2(handle, sql.encode(), -1, ctypes.byref(statements[-1]), None) == 0
+    return lib.sqlite3_step(statements[-1]) and lib.sqlite3_extended_errcode(handle)
 def first_row(sql):
-    statement = ctypes.c_void_p()
-    assert lib.sqlite3_prepare_v2(handle, sql.encode(), -1, ctypes.byref(statement), None) == 0
-    code = lib.sqlite3_step(statement)
-    lib.sqlite3_finalize(statement)
+    code = start(sql)
+    lib.sqlite3_finalize(statements.pop())
     return code
 assert lib.sqlite3_open_v2(path.encode(), ctypes.byref(handle), 0x42, None) == 0
 """
-ABORT, FULL, ROW = 4, 13, 100
+FULL, ROW, DONE, IOERR_WRITE, FOREIGN_KEY, UNIQUE_ROWID = 13, 100, 101, 778, 787, 1555
 
 
 def command(*words):
@@ -90,7 +93,7 @@ def test_r875_an_invalid_row_fails_its_own_statement():
         assert s.node.call("GET", mine) == b"1"
 
         s.write(f"CREATE TRIGGER counted AFTER INSERT ON t BEGIN {command('INCR', other)}; END")
-        assert "NOPERM" in str(db.error(RETURNING))
+        assert failure(db, RETURNING) == "SQLITE_IOERR_AUTH" and "NOPERM" in db.value("PRAGMA holdfast_error")
 
 
 @scene
@@ -135,17 +138,71 @@ def test_r723_a_rollback_succeeds_after_that_of_sqlite(s, db):
 
 
 @scene
-def test_r876_the_next_write_reports_an_ignored_commit(s, db):
+def test_r875_the_first_row_follows_the_commit(s, db):
     s.node.call("SET", "word", "x")
     s.write(f"CREATE TRIGGER counted AFTER INSERT ON t BEGIN {INCR % 'word'}; END")
     s.p.run(FIRST_ROW, path=uri(s.name))
-    assert s.p.run("first_row(sql), run('SELECT * FROM t')", sql=RETURNING) == (ROW, 0)
-    assert s.p.run("[run('UPDATE t SET n = n + 1') for _ in range(2)]") == [ABORT, 0]
-    assert "earlier statement" in s.p.stderr().splitlines()[-1] and "not an integer" in s.p.stderr().splitlines()[-1]
+    assert s.p.run("first_row(sql)", sql=RETURNING) == IOERR_WRITE
+    assert "not an integer" in s.p.stderr().splitlines()[-1] and s.value("SELECT count(*) FROM t") == 1
 
-    assert failure(db, RETURNING) == "SQLITE_IOERR_WRITE"  # it fetches all rows, and so receives the error
-    db.execute("UPDATE t SET n = n + 1")
-    assert s.value("SELECT sum(n) FROM t") == 2
+    s.node.call("SET", "word", 0)
+    assert s.p.run("start(sql)", sql=fill(3) + " RETURNING id") == ROW
+    assert s.value("SELECT count(*) FROM t") == 4 and s.node.call("GET", "word") == b"3"
+    s.write("UPDATE t SET n = 1")  # the writer is free
+    assert s.p.run("[(lib.sqlite3_column_int(statements[0], 0), lib.sqlite3_step(statements[0])) for _ in 'abc']") == [
+        (2, ROW), (3, ROW), (4, DONE)]
+    assert s.p.run("lib.sqlite3_changes(handle), lib.sqlite3_last_insert_rowid(handle)") == (3, 4)
+    assert s.value("SELECT count(*) FROM t") == 4
+
+
+@scene
+def test_r875_an_unfinished_statement_delays_no_later_commit(s, _):
+    s.node.call("SET", "word", "x")
+    s.p.run(FIRST_ROW, path=uri(s.name))
+    assert s.p.run("start(sql), start(sql), first_row('UPDATE t SET n = 1')", sql=RETURNING) == (ROW, ROW, DONE)
+    assert s.value("SELECT sum(n) FROM t") == 3
+    assert s.p.run("first_row('INSERT INTO t(id) VALUES (9), (1)')") == UNIQUE_ROWID
+    assert s.p.run("first_row('UPDATE t SET n = n + 1')") == DONE
+    assert s.p.run("first_row(sql)", sql=INCR % "word") == IOERR_WRITE
+    assert s.value("SELECT sum(n) FROM t") == 6
+    assert s.p.run("[lib.sqlite3_finalize(statement) for statement in statements]") == [0, 0]
+
+
+@scene
+def test_r875_the_early_commit_is_that_of_sqlite(s, db):
+    db.script("CREATE TABLE child(id REFERENCES t DEFERRABLE INITIALLY DEFERRED); CREATE VIRTUAL TABLE words USING "
+              "fts5(a); CREATE TRIGGER found AFTER INSERT ON child BEGIN INSERT INTO words VALUES ('tea'); END")
+    s.p.run(FIRST_ROW, path=uri(s.name))
+    for attach in "", "ATTACH ':memory:' AS other":
+        assert s.p.run("run(sql), run('PRAGMA foreign_keys = 1')", sql=attach) == (0, 0)
+        assert s.p.run("first_row('INSERT INTO child VALUES (7) RETURNING id')") == FOREIGN_KEY
+        assert s.p.run("start('INSERT INTO child VALUES (1) RETURNING id')") == ROW
+        assert s.value("SELECT count(*) FROM words('tea')") == 1 + bool(attach)
+        assert s.p.run("lib.sqlite3_finalize(statements.pop())") == 0
+
+
+@scene
+def test_returning_keeps_the_callbacks_of_the_program(s, db):
+    s.node.call("SET", "word", "x")
+    s.p.run("traced, steps = [], []; db1.set_trace_callback(traced.append)\n"
+            "db1.set_progress_handler(lambda: steps.append(1), 1)")
+    assert db.value(RETURNING) == 2
+    s.write(f"CREATE TRIGGER counted AFTER INSERT ON t BEGIN {INCR % 'word'}; END")
+    assert failure(db, RETURNING) == "SQLITE_IOERR_WRITE"
+    assert s.p.run("traced") == [RETURNING] * 2
+    s.p.run("steps.clear()")
+    assert db.value("SELECT count(*) FROM t") == 2
+    assert s.p.run("traced[-1], bool(steps)") == ("SELECT count(*) FROM t", True)
+
+
+@scene
+def test_r875_a_blob_is_written_only_in_a_transaction(s, db):
+    """Python ignores the result of sqlite3_blob_close."""
+    s.write("UPDATE t SET pad = zeroblob(1)")
+    patch = "with db1.blobopen('t', 'pad', 1) as blob: blob.write(b'x')"
+    assert raised(s.p, patch) == "SQLITE_ABORT" and "in a transaction" in db.value("PRAGMA holdfast_error")
+    s.p.run(f"db1.execute('BEGIN')\n{patch}\ndb1.execute('COMMIT')")
+    assert s.p.run("db1.blobopen('t', 'pad', 1, readonly=True).read()") == b"x"
 
 
 if __name__ == "__main__":

@@ -284,7 +284,8 @@ class History:
         self.change(client, "execute", sql or self.pick_write())
 
     def patch(self, client):
-        self.change(client, "patch", self.rng.randrange(300), self.rng.random())
+        if client.in_transaction:  # R875
+            self.change(client, "patch", self.rng.randrange(300), self.rng.random())
 
     def control(self, client):
         sql = self.pick(CONTROLS if client.in_transaction else BEGINS)

@@ -294,10 +294,8 @@ int commit_phase_one(struct file *f, bool has_super_journal)
         rc = commit(f);
         f->stage = WRITE_COMMITTED;
     }
-    if (rc != SQLITE_OK) {
+    if (rc != SQLITE_OK)
         f->stage = WRITE_REFUSED;
-        drivers_note_failed_commit(f);
-    }
     return rc;
 }
 
@@ -305,8 +303,8 @@ int commit_phase_two(struct file *f)
 {
     int rc = f->stage == WRITE_REFUSED ? SQLITE_IOERR_WRITE : SQLITE_OK;
 
-    if (f->stage == WRITE_OPEN && (rc = commit(f)) != SQLITE_OK)
-        drivers_note_failed_commit(f);
+    if (f->stage == WRITE_OPEN)
+        rc = commit(f);
     locks_end_write(f);
     pragmas_reset_inherited(f);
     return rc;

@@ -6,7 +6,6 @@
 #include "extension/file_state.h"
 
 #include <dlfcn.h>
-#include <stdlib.h>
 
 #define PHP_REPORTS_FAILED_FETCH 80500u
 #define PYTHON_HAS_AUTOCOMMIT    0x030c0000ul
@@ -137,32 +136,6 @@ static void throw_in_fetch_all(const struct file *f, int code)
         (void)php_throw(pdo_exception(), f->host->api->errstr(code), code);
 }
 
-static int on_probe(unsigned event, void *data, void *statement, void *text)
-{
-    (void)event, (void)statement;
-    *(bool *)data = strncmp(text, "-- ", 3) != 0;
-    return 0;
-}
-
-/* Whether the running statement is being ended by sqlite3_reset or sqlite3_finalize. SQLite traces a statement as a
- * comment if it runs inside sqlite3_step. */
-static bool is_in_reset(const struct file *f)
-{
-    const sqlite3_api_routines *api = f->host->api;
-    bool is_outermost = false;
-
-    if (api->trace_v2 != NULL && api->trace_v2(*f->db, SQLITE_TRACE_STMT, on_probe, &is_outermost) == SQLITE_OK)
-        (void)api->exec(*f->db, "SELECT 1", NULL, NULL, NULL);
-    watch_statements(f);
-    return is_outermost;
-}
-
-void drivers_note_failed_commit(struct file *f)
-{
-    if (f->missed == NULL && foresight_is_returning(f) && is_in_reset(f))
-        f->missed = strdup(f->error);
-}
-
 /* ---- a failed statement leaves its transaction open ---------------------------------------------------- */
 
 int drivers_keep_transaction(const struct file *f, int rc)
@@ -218,24 +191,10 @@ static int refuse(struct file *f, int code)
                      "first, or open a new connection");
 }
 
-static int report_missed(struct file *f)
-{
-    int rc = file_fail(f, SQLITE_ABORT,
-                       "this write had no effect, because the driver may not have reported the failure of an earlier "
-                       "statement: %s",
-                       f->missed);
-
-    free(f->missed);
-    f->missed = NULL;
-    return rc;
-}
-
 int drivers_check_write(struct file *f)
 {
     bool is_alone = f->host->api->get_autocommit(*f->db) && find_statement(f, "BEGIN", true) == NULL;
 
-    if (f->missed != NULL)
-        return report_missed(f);
     return f->belief == (is_alone ? BELIEF_OPEN : BELIEF_NESTED) ? refuse(f, SQLITE_ABORT) : SQLITE_OK;
 }
 

@@ -38,14 +38,17 @@ static int on_connection(sqlite3 *db, char **error, const sqlite3_api_routines *
     return SQLITE_CANTOPEN;
 }
 
-/* A connection keeps the file that it has opened. */
+/* A connection keeps the file that it has opened. That of node.cjs is marked by an attached database. */
 static int check_loader(const struct host *host, sqlite3 *db, char **error)
 {
     const char *path = db != NULL ? local_path(host, db) : NULL;
+    const char *attached = db != NULL ? host->api->db_name(db, 2) : NULL;
     char name[HF_LINK_NAME_SIZE];
     const char *problem = "this connection was opened before the extension was loaded; load it in a connection to "
                           ":memory:, and then open the database";
 
+    if (attached != NULL && strcmp(attached, "holdfast_fetches_all_rows") == 0)
+        ((struct host *)(uintptr_t)host)->fetches_all_rows = true;
     if (path != NULL && hf_link_read(path, name))
         report(host, SQLITE_NOTADB, "%s: %s", path, problem);
     if (path == NULL || uri_find(path) == NULL)

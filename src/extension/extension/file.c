@@ -99,7 +99,7 @@ static void destroy(struct file *f)
     draft_clear(&f->draft);
     bytes_free(&f->commands);
     indexes_free(&f->indexes);
-    free(f->missed);
+    returning_end(f);
     hf_wire_close(f->wire);
     cache_close(f->cache);
     free(f);

@@ -6,6 +6,7 @@
  *   snapshot.c   the pages and the counters that SQLite sees
  *   commit.c     the checks and the differences of a commit
  *   foresight.c  the writes whose commit is known to fail
+ *   returning.c  the commit of a statement with RETURNING
  *   drivers.c    the drivers that miss a rollback or an error
  *   indexes.c    the indexes that the program would compute differently
  *   pragmas.c    the pragmas that the library answers
@@ -22,6 +23,9 @@
 /* The codes of holdfast/sqlite.h. */
 #define FILE_UNKNOWN SQLITE_IOERR_COMMIT_ATOMIC
 #define FILE_ABORTED SQLITE_IOERR_ROLLBACK_ATOMIC
+
+#define CONNECTION_BYTES 2048u /* more than SQLite's structure has */
+#define BORROWED_BYTES   32u   /* two pointers and a number */
 
 /* The argument of SQLITE_FCNTL_BUSYHANDLER. */
 struct busy_handler {
@@ -42,6 +46,29 @@ enum belief {
     BELIEF_UNKNOWN, /* it either knows, or will send ROLLBACK */
     BELIEF_OPEN,    /* it sends statements and COMMIT, but no BEGIN */
     BELIEF_NESTED,  /* it sends SAVEPOINT instead of BEGIN */
+};
+
+/* A callback of the connection that the library has replaced. */
+struct borrowed {
+    size_t n;
+    struct borrowed_byte {
+        uint16_t at;
+        uint8_t theirs, ours;
+    } bytes[BORROWED_BYTES];
+};
+
+struct returning {
+    enum {
+        RETURNING_NONE,
+        RETURNING_RESTARTS,
+        RETURNING_RUNS,
+        RETURNING_COMMITS,
+        RETURNING_FAILED,
+        RETURNING_REPORTS
+    } stage;
+    sqlite3_stmt *statement; /* only compared while it restarts */
+    int code;                /* of the commit */
+    struct borrowed progress, trace;
 };
 
 struct file {
@@ -76,9 +103,7 @@ struct file {
     bool is_rolling_back; /* SQLite has read the journal since it last wrote to it */
     bool was_autocommit;  /* the connection has used the file outside such a transaction */
     enum belief belief;
-    char *missed;                          /* a failure that the driver may not have reported; the next write does */
-    uint32_t pages_limit, own_pages_limit; /* max_page_count of the library and of the program; 0 = none */
-    bool is_limiting;                      /* the library is setting it */
+    struct returning returning;
     struct draft draft;
     struct bytes commands;
     bool is_schema_writable, was_schema_writable; /* the pragma: now, and at some time in this transaction */
@@ -151,16 +176,17 @@ bool commit_writes_another_file(const struct file *f, bool counts_locks);
 
 /* ---- foresight.c --------------------------------------------------------------------------------------- */
 
-/* Whether the running write has results, and is a transaction of its own. */
-bool foresight_is_returning(const struct file *f);
-/* At the reserved lock. */
-void foresight_limit_size(struct file *f);
 /* When SQLite writes a page that does not fit its cache. Returns the code for SQLite. */
 int foresight_check_size(struct file *f, uint32_t number);
-/* For PRAGMA max_page_count. */
-void foresight_note_own_limit(struct file *f, const char *value);
 /* Before a page is read or written. Returns the code for SQLite. */
 int foresight_check_writer(struct file *f);
+
+/* ---- returning.c --------------------------------------------------------------------------------------- */
+
+/* Before SQLite's lock is raised to `level`. Returns the code for SQLite. */
+int returning_check_lock(struct file *f, int level);
+/* Restores the program's callbacks. */
+void returning_end(struct file *f);
 
 /* ---- drivers.c ----------------------------------------------------------------------------------------- */
 
@@ -170,7 +196,6 @@ int drivers_fail_read(struct file *f, int rc);
 void drivers_end_transaction(struct file *f);
 /* After a failure, the checks refuse the writes whose outcome the driver would misreport. */
 void drivers_note_failure(struct file *f, int code);
-void drivers_note_failed_commit(struct file *f);
 int drivers_check_write(struct file *f);
 int drivers_check_commit(struct file *f);
 

@@ -5,13 +5,15 @@
 
 #define SQLITE_CORE 1 /* omits the macros that call through a global pointer */
 #include <sqlite3ext.h>
+#include <stdatomic.h>
 
 #define HOST_VERSION_MIN 3039000
 
-/* It is never changed or freed, so any thread may use it. */
+/* It is never freed, and any thread may use it. */
 struct host {
     const sqlite3_api_routines *api;
-    sqlite3_vfs *local; /* the default VFS before the extension was added */
+    sqlite3_vfs *local;           /* the default VFS before the extension was added */
+    atomic_bool fetches_all_rows; /* of a statement that writes; node.cjs sees to that */
 };
 
 #endif

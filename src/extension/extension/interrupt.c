@@ -2,7 +2,6 @@
 #include "extension/file_state.h"
 
 #define HAS_IS_INTERRUPTED 3041000
-#define CONNECTION_BYTES   2048u /* more than SQLite's structure has */
 
 /* Earlier releases report the flag only by failing a statement, and one that the library ran could clear it. Their
  * sqlite3_interrupt sets one byte of the connection, so a spare connection shows which. Returns 0 on failure. */

@@ -257,19 +257,20 @@ static int lock_reserved(struct file *f)
         f->stage = WRITE_OPEN;
         f->has_failed_read = f->is_rolling_back = false;
         f->was_schema_writable = f->is_schema_writable;
-        foresight_limit_size(f);
     }
     return rc;
 }
 
 int locks_raise(struct file *f, int level)
 {
-    int rc = SQLITE_OK;
+    int rc;
 
     if (f->db == NULL || f->busy.call == NULL)
         return file_fail(f, SQLITE_IOERR_LOCK, "the file does not belong to a connection");
     if (level <= f->lock)
         return SQLITE_OK;
+    if ((rc = returning_check_lock(f, level)) != SQLITE_OK)
+        return rc;
     if (f->lock == SQLITE_LOCK_NONE && (rc = lock_shared(f)) == SQLITE_OK)
         f->lock = SQLITE_LOCK_SHARED;
     if (f->lock == SQLITE_LOCK_SHARED && level > SQLITE_LOCK_SHARED)
@@ -290,14 +291,14 @@ void locks_end_write(struct file *f)
     bytes_free(&f->commands);
 }
 
-/* The statement that commits is still running too. */
+/* The statement that commits is still running too. One with RETURNING reads no further page. */
 static bool has_open_cursor(const struct file *f)
 {
     const sqlite3_api_routines *api = f->host->api;
     int n_running = 0;
 
     for (sqlite3_stmt *s = NULL; n_running < 2 && (s = api->next_stmt(*f->db, s)) != NULL;)
-        n_running += api->stmt_busy(s) != 0;
+        n_running += api->stmt_busy(s) && (api->stmt_readonly(s) || api->data_count(s) == 0);
     return n_running == 2;
 }
 

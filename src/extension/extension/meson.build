@@ -29,6 +29,7 @@ sources = files(
   'probe.c',
   'report.c',
   'request.c',
+  'returning.c',
   'router.c',
   'secure.c',
   'session.c',

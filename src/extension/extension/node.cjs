@@ -6,8 +6,9 @@
 const library = require('path').join(__dirname, 'libholdfast-sqlite.so');
 
 // The extension stays registered after its connection is closed.
-function loadInto(connection) {
+function loadInto(connection, sql) {
   try {
+    if (sql) connection.exec(sql);
     connection.loadExtension(library);
   } finally {
     connection.close();
@@ -23,6 +24,20 @@ function attempt(action) {
   }
 }
 
+// This driver's SQLite lacks the progress handler with which the library commits before the first row of RETURNING.
+// The library allows such a statement outside a transaction only if all its rows are fetched at once.
+function fetchAllRowsOfWrites(methods) {
+  const { all, get, iterate } = methods;
+
+  methods.get = function (...values) {
+    return this.readonly ? get.apply(this, values) : all.apply(this, values)[0];
+  };
+  methods.iterate = function (...values) {
+    return this.readonly ? iterate.apply(this, values) : (function* (rows) { yield* rows; })(all.apply(this, values));
+  };
+  return "ATTACH ':memory:' AS holdfast_fetches_all_rows";
+}
+
 // The addon cannot report an error until the package has initialized it, so this waits for the first connection.
 function prepareBetterSqlite(addon) {
   const Database = addon.Database;
@@ -31,7 +46,7 @@ function prepareBetterSqlite(addon) {
     construct(_, given) {
       // Two names, in memory, read-only, must exist, timeout. The number of optional arguments depends on the version.
       const inMemory = [':memory:', ':memory:', true, false, false, 0, ...given.slice(6).fill(null)];
-      const error = attempt(() => loadInto(new Database(...inMemory)));
+      const error = attempt(() => loadInto(new Database(...inMemory), fetchAllRowsOfWrites(addon.Statement.prototype)));
 
       if (error && process.env.HOLDFAST_QUIET !== '1') {
         console.error(`holdfast: better-sqlite3 cannot load the extension: ${error.message}`);

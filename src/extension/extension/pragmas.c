@@ -68,21 +68,15 @@ static int writable_schema(struct file *f, char **arguments)
     return SQLITE_NOTFOUND;
 }
 
-static int max_page_count(struct file *f, char **arguments)
-{
-    foresight_note_own_limit(f, arguments[VALUE]);
-    return SQLITE_NOTFOUND;
-}
-
 int pragmas_answer(struct file *f, char **arguments)
 {
     static const struct {
         const char *name;
         int (*run)(struct file *f, char **arguments);
     } pragmas[] = {
-        {"holdfast_error", show_error},       {"holdfast_stats", show_stats},     {"journal_mode", journal_mode},
-        {"locking_mode", locking_mode},       {"page_size", ignore_value},        {"auto_vacuum", ignore_value},
-        {"writable_schema", writable_schema}, {"max_page_count", max_page_count},
+        {"holdfast_error", show_error},       {"holdfast_stats", show_stats}, {"journal_mode", journal_mode},
+        {"locking_mode", locking_mode},       {"page_size", ignore_value},    {"auto_vacuum", ignore_value},
+        {"writable_schema", writable_schema},
     };
 
     for (size_t i = 0; i < sizeof pragmas / sizeof *pragmas; i++)

@@ -16,10 +16,10 @@ struct hf_wire {
     bool has_snapshot, has_lock;
     struct hf_wire_version version;
     uint32_t n_parts;
-    struct hf_wire_room page_room; /* of the last lock */
-    uint64_t generation;           /* see pool_generation */
-    struct pooled *socket;         /* may be NULL */
-    uint64_t parked;               /* the ID of that socket, until `patience` returns; 0 = it is not running */
+    uint32_t pages_cap;    /* of the last lock */
+    uint64_t generation;   /* see pool_generation */
+    struct pooled *socket; /* may be NULL */
+    uint64_t parked;       /* the ID of that socket, until `patience` returns; 0 = it is not running */
     uint64_t last_socket;
     uint64_t read_socket; /* that of its last BEGIN; 0 = none */
     /* The results of the last call. */

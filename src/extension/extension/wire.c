@@ -319,7 +319,7 @@ static bool wait_for_writer(struct hf_wire *w, struct request r, const struct hf
     w->socket->turn_until_ms = 0;
     w->socket->channel.has_lost_lock = false;
     w->n_parts = 0;
-    w->page_room = (struct hf_wire_room){limit_at(w->reply.answer, 4), limit_at(w->reply.answer, 5)};
+    w->pages_cap = limit_at(w->reply.answer, 5);
     return decode_snapshot(w->reply.answer, 1, &w->room, out) || reject(w);
 }
 
@@ -357,9 +357,9 @@ enum hf_wire_result hf_wire_begin_locked(struct hf_wire *w, const struct hf_wire
     return finish(w, w->has_lock);
 }
 
-struct hf_wire_room hf_wire_room(const struct hf_wire *w)
+uint32_t hf_wire_pages_cap(const struct hf_wire *w)
 {
-    return w->page_room;
+    return w->pages_cap;
 }
 
 bool hf_wire_has_lost_lock(struct hf_wire *w)

@@ -127,13 +127,8 @@ enum hf_wire_result hf_wire_lock(struct hf_wire *w, const struct hf_wire_version
 /* Waits for the lock while the handle has patience, and begins a snapshot of the version that is current then. */
 enum hf_wire_result hf_wire_begin_locked(struct hf_wire *w, const struct hf_wire_version *known,
                                          struct hf_wire_snapshot *out);
-/* The sizes in pages to which a commit can make the database grow; 0 = no known limit. */
-struct hf_wire_room {
-    uint32_t pages_max; /* unless it leaves fewer pages in use than before */
-    uint32_t pages_cap;
-};
-/* Returns them as they were when the handle got the lock. */
-struct hf_wire_room hf_wire_room(const struct hf_wire *w);
+/* The size to which a commit can make the database grow, as of the lock; 0 = no known limit. */
+uint32_t hf_wire_pages_cap(const struct hf_wire *w);
 /* Whether a renewal has shown that another connection has had the writer meanwhile. It does not wait. */
 bool hf_wire_has_lost_lock(struct hf_wire *w);
 /* Returns HF_WIRE_REFUSED if the commit would refuse this row of hf_commands, which has the format of `commands`. A
