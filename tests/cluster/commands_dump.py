@@ -391,7 +391,7 @@ def check_import(ours, redis, port):
     dump = os.path.join(redis.call("CONFIG", "GET", "dir")[1].decode(), "dump.rdb")
     ours.call("SET", "list", "to be replaced")
     for _ in range(2):
-        done = run_tool("import", dump, "--server", f"127.0.0.1:{port}", "--quiet")
+        done = run_tool("import", dump, "--server", f"127.0.0.1:{port}", "--quiet", "--existing", "replace")
         assert done.returncode == 0 and done.stderr == "", done
         # Those of database 0, and one of database 1.
         assert done.stdout.startswith(f"{len(redis.call('KEYS', '*')) + 1} keys imported"), done

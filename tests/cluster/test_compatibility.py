@@ -170,7 +170,7 @@ def backups_are_restored_and_imported(level):
         assert replies(node, checks) == expected
 
         node.call("FLUSHALL")
-        code, _, errors = tool("import", backup, *at(node))
+        code, _, errors = tool("import", backup, "--allow-loss", *at(node))
         assert code == 0, errors
         left_out = ("HF.GETV", "HF.FENCED", "DBSIZE")  # a lock, and the key of a lease
         kept = [(words, reply) for words, reply in zip(checks, expected) if words[0] not in left_out]

@@ -67,7 +67,7 @@ def test_every_reader_takes_the_key():
         assert json.loads(succeed("backup", *server, "--out", file, *key, "--json"))["record_bytes"] > 0
         node.call("DEL", "k")
         for words in (["sql", file, "SELECT key FROM keys"], ["export", file, "--out", top / "rdb"],
-                      ["restore", file, "--dir", top / "restored"], ["import", file, *server],
+                      ["restore", file, "--dir", top / "restored"], ["import", file, "--keys", *server],
                       ["setup", "--restore", file, "--out", top / "setup", "first=192.0.2.1"]):
             refuse("use --key-file", *words)
             succeed(*words, *key)

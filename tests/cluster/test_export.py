@@ -94,18 +94,19 @@ def cli(kind, node, *args):
 def test_every_server_loads_the_same_data_from_every_input():
     with Cluster(3) as c:
         node, path, other, backup = c.followers()[0], *(os.path.join(c.dir, n) for n in ("a.rdb", "b.rdb", "b.zst"))
+        oldest = os.path.join(c.dir, "oldest.rdb")
         fill(node)
         expected = contents(node)
         result, err = export(*at(node), "--rdb", path)
         assert (result["keys"], result["libraries"], result["bytes"]) == (len(expected[0]), 1, len(read(path))), result
         assert not any(result["losses"].values()) and err == "", err
+        assert read(path).startswith(b"REDIS0011")  # for the last activity of a consumer
+        export(*at(node), "--rdb", oldest, "--target", "redis-7.0")
         for kind in available():
-            with loaded(kind, path) as server:
+            with loaded(kind, oldest if kind == "redis7" else path) as server:
                 assert contents(server) == expected, kind
             done = cli(kind, node, "--rdb", other)
             assert done.returncode == 0 and len(read(other)) == len(read(path)), done
-        with loaded("redis7", other) as server:
-            assert contents(server) == expected
 
         assert tool("backup", *at(node), "--quiet", "--out", backup)[0] == 0
         piped = subprocess.run([HOLDFAST, "export", backup, "--rdb", "-"], capture_output=True, timeout=PATIENCE)
@@ -139,7 +140,11 @@ def test_losses_are_named_and_a_target_avoids_them():
         node.call("XNACK", "s", "g", "FAIL", "IDS", 1, first)
         checked_pipeline(node.conn(), [["AUTH", "ada", "secret"], ["SET", "private", "v"], ["RESET"]])
 
-        result, err = export(*at(node), "--rdb", path)
+        for out in path, "-":
+            code, written, err = tool("export", *at(node), "--rdb", out)
+            assert (code, written) == (1, "") and "1 topic" in err and "expiring" not in err, err
+        assert not glob.glob(f"{path}*")
+        result, err = export(*at(node), "--rdb", path, "--allow-loss", "--target", "redis-7.0")
         assert set(result["losses"].values()) == {1} and result["keys"] == 4, result
         for text in ('1 lock ("lock\\x1b")', '1 topic ("orders")', '1 user ("ada")', 'expiring fields ("h")'):
             assert text in err, err
@@ -152,7 +157,7 @@ def test_losses_are_named_and_a_target_avoids_them():
         for kind, target in (("redis8", "redis-8"), ("redis8", "Redis-8.6.1"), ("valkey", "valkey-9.1")):
             if kind not in available():
                 continue
-            losses = export(*at(node), "--rdb", path, "--target", target)[0]["losses"]
+            losses = export(*at(node), "--rdb", path, "--allow-loss", "--target", target)[0]["losses"]
             assert (losses["field_expiry"], losses["stream_producers"]) == (0, "8.6" not in target), losses
             assert losses["unportable_streams"] == (kind != "valkey"), losses
             with loaded(kind, path) as server:
@@ -163,14 +168,29 @@ def test_losses_are_named_and_a_target_avoids_them():
                     assert server.call("XADD", "s", "IDMP", "p", 1, "*", "f", "v") == first
 
         before = describe_stream(node.conn(), "s")
-        assert export(*at(node), "--rdb", path, "--target", "redis-8.8")[0]["losses"]["released_entries"] == 0
+        assert export(*at(node), "--rdb", path, "--allow-loss")[0]["losses"]["released_entries"] == 0
         node.call("DEL", "s")
-        assert tool("import", *at(node), path, "--quiet")[0] == 0 and describe_stream(node.conn(), "s") == before
+        assert tool("import", *at(node), path, "--keep")[0] == 0 and describe_stream(node.conn(), "s") == before
 
         for words in (["--target", "redis-6.2"], ["--target", "8"], ["--out", path], [path, "--stale"], ["--at", "1h"]):
             assert tool("export", *at(node), "--rdb", path, *words)[0] == 2, words
         code, _, err = tool("export", *at(node), "--rdb", path)
         assert code == 1 and "--force" in err, err
+
+
+def test_the_expiry_of_fields_is_kept_by_default():
+    with Cluster(1) as c:
+        node, path = c.node(1), os.path.join(c.dir, "dump.rdb")
+        node.call("HSETEX", "h", "PXAT", LATER, "FIELDS", 1, "a", 1)
+        code, _, err = tool("export", *at(node), "--rdb", path, "--target", "valkey-8")
+        assert code == 1 and "expiring fields" in err and not os.path.exists(path), err
+        assert "at least Redis 7.4" in tool("export", *at(node), "--rdb", path)[1]
+        piped = subprocess.run([HOLDFAST, "export", *at(node), "--rdb", "-"], capture_output=True, timeout=PATIENCE)
+        assert len(piped.stdout) == len(read(path))
+        assert cli("redis8", node, "--rdb", f"{path}.sync").returncode == 0
+        for file in path, f"{path}.sync":
+            with loaded("redis8", file) as server:
+                assert round(server.call("HPEXPIRETIME", "h", "FIELDS", 1, "a")[0], -4) == LATER
 
 
 def test_sync_needs_the_right_serves_no_replica_and_waits_for_its_client():

@@ -8,10 +8,11 @@ import subprocess
 import time
 
 from commands_dump import content, seal
-from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, Conn, ReplyError, at, run_tests, wait_for
+from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, Conn, ReplyError, at, need_crash_points, run_tests, tool, wait_for
 from sources import Source, Writes, available
 
 LATER = 4000000000000
+REPLACE = "--existing", "replace"
 EMPTY_BASE = b"REDIS0010\xfa\x08aof-base\xc0\x01\xff" + bytes(8)
 
 
@@ -67,6 +68,7 @@ def test_directories_of_real_servers():
                     if i == 2:
                         rewrite(source)
                 node.call("FLUSHALL")
+                node.call("FUNCTION", "FLUSH")
                 base, = (name for name in os.listdir(folder) if ".base." in name)
                 assert "lacks all later writes" in run(node, os.path.join(folder, base), code=1)
                 assert "later commands imported" in run(node, folder)
@@ -89,7 +91,7 @@ def test_dumps_of_valkey_and_pipes():
             dump = f.read()
         end_mark = b"0123456789" * 4  # as in the output of `redis-cli --rdb -`
         for data in dump + end_mark, gzip.compress(dump[:20]) + gzip.compress(dump[20:]):
-            assert run(node, "-", stdin=data).startswith("1 keys imported, 1 function libraries")
+            assert run(node, "-", *REPLACE, stdin=data).startswith("1 keys imported, 1 function libraries")
         assert "truncated" in run(node, "/dev/stdin", stdin=gzip.compress(dump)[:-3], code=1)
         assert "xz -dc" in run(node, "-", stdin=b"\xfd7zXZ\x00", code=1)
         for key in "ticket", "copy", "script":
@@ -117,18 +119,21 @@ def test_manifests_and_incomplete_files():
         assert "is not the last file" in run(node, folder, code=1)
         assert "damaged (byte 0)" in run(node, "-", stdin=first.replace(b"lived\r\n", b"lived??"), code=1)
         assert "lacks all later writes" in run(node, "-", stdin=EMPTY_BASE, code=1)
-        assert "lacks all earlier writes" in run(node, os.path.join(folder, "a.2.incr.aof"), code=1)
         assert run(node, "-", "--single-file", stdin=EMPTY_BASE) == "0 keys imported\n"
         save(folder, {"a.2.incr.aof": first})
-        assert "as a whole" in run(node, folder, "--match", "n", code=2)
-        assert "0 keys and 7 later commands would be imported" in run(node, folder, "--dry-run")
+        assert "lacks all earlier writes" in run(node, os.path.join(folder, "a.2.incr.aof"), code=1)
+        assert "bytes are unusable; nothing was imported" in run(node, folder, code=1)
+        assert "end with LF" in run(node, "-", "--allow-loss", stdin=first.replace(b"\r", b""), code=1)
+        assert "as a whole" in run(node, folder, "--allow-loss", "--match", "n", code=2)
+        assert "0 keys and 7 later commands would be imported" in run(node, folder, "--allow-loss", "--dry-run")
         assert node.call("DBSIZE") == 0
-        for _ in range(2):  # the second time, the keys of the first are replaced
-            assert "ends inside a transaction" in run(node, os.path.join(folder, "a.manifest"))
+        for options in (), REPLACE:
+            assert "inside a transaction" in run(node, os.path.join(folder, "a.manifest"), "--allow-loss", *options)
             assert node.call("MGET", "lived", "gone", "n") == [b"2", None, b"1"]
-        assert "--existing replace" in run(node, folder, "--keep", code=1)
-        assert "contains FLUSHALL" in run(node, "-", stdin=EMPTY_BASE + aof("FLUSHALL"), code=1)
-        assert "JSON.SET" in run(node, "-", stdin=aof("INCR n", "JSON.SET n $ 5"), code=1)
+        for options in (), ("--keep",):
+            assert "--existing replace" in run(node, folder, "--allow-loss", *options, code=1)
+        assert "contains FLUSHALL" in run(node, "-", *REPLACE, stdin=EMPTY_BASE + aof("FLUSHALL"), code=1)
+        assert "JSON.SET" in run(node, "-", *REPLACE, stdin=aof("INCR n", "JSON.SET n $ 5"), code=1)
 
 
 def test_an_interrupted_replay_resumes():
@@ -146,6 +151,37 @@ def test_an_interrupted_replay_resumes():
         assert int(conn.call("GET", "n")) == n
 
 
+def test_an_rdb_file_replaces_no_key_and_resumes():
+    need_crash_points()
+    with Cluster(1) as c:
+        node = c.leader()
+        path = os.path.join(save(c.dir, {"a.rdb": b"REDIS0009\0\1a\1x\0\1b\1x\xff" + bytes(8)}), "a.rdb")
+        node.call("SET", "b", "newer")
+        assert '"b": it already exists' in run(node, path, code=1) and node.call("KEYS", "*") == [b"b"]
+        node.call("DEL", "b")
+        assert tool("import", path, *at(node), env={"HOLDFAST_CRASH_AT": "import-keys"})[0] == -signal.SIGKILL
+        node.call("SET", "b", "newer")
+        node.call("DEL", "a")
+        assert "resuming" in run(node, path) and node.call("DBSIZE") == 2
+        assert node.call("MGET", "a", "b") == [b"x", b"newer"]
+        run(node, path, code=1)
+
+
+def test_a_large_stream_keeps_pending_entries_that_were_deleted():
+    n = 8400
+    with Cluster(1) as c:
+        node, path = c.leader(), os.path.join(c.dir, "a.rdb")
+        node.call("EVAL", "for i = 1, ARGV[1] do redis.call('XADD', 's', i, 'f', 'v') end", 0, n)
+        node.call("XGROUP", "CREATE", "s", "g", 0)
+        node.call("XREADGROUP", "GROUP", "g", "ann", "STREAMS", "s", ">")
+        node.call("XTRIM", "s", "MINID", 8300)
+        node.call("XDEL", "s", 8350)
+        assert tool("export", "--rdb", path, *at(node))[0] == 0
+        run(node, path, *REPLACE)
+        assert (node.call("XPENDING", "s", "g")[0], node.call("XLEN", "s")) == (n, 100)
+
+
 if __name__ == "__main__":
     run_tests([test_directories_of_real_servers, test_dumps_of_valkey_and_pipes, test_manifests_and_incomplete_files,
-               test_an_interrupted_replay_resumes])
+               test_an_interrupted_replay_resumes, test_an_rdb_file_replaces_no_key_and_resumes,
+               test_a_large_stream_keeps_pending_entries_that_were_deleted])

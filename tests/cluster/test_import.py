@@ -79,7 +79,8 @@ def test_keys_of_a_backup():
         brief = int(tool("sql", saved, "--raw", "SELECT count(*) FROM keys WHERE key LIKE 'brief%'")[1].split()[-1])
         wait_for("the expiry", lambda: conn.call("EXISTS", "brief", "brief-hash") == 0)
         conn.call("FLUSHALL")
-        counts, err = run(node, saved)
+        assert run(node, saved, "--dry-run", code=1)[0]["failed"] == 2
+        counts, err = run(node, saved, "--allow-loss")
         assert counts.pop("expired", 0) == brief and counts == {"imported": len(original), "left_out": 2}, counts
         assert '"lock": it is a lock' in err and '"leased": it belongs to a lease' in err and "1 leases" in err, err
         assert "lower than" not in err
@@ -117,7 +118,8 @@ def test_other_objects_into_a_younger_cluster():
         pipeline(source, ("HF.TOPIC", "TRIM", "orders", 0, 17), ("HF.TOPIC", "TRIM", "orders", 1, "END"),
                  ("HF.GROUP", "COMMIT", "billing", "orders", 0, 40, "METADATA", "note"))
         saved = back_up(old)
-        counts, err = run(node, saved)
+        assert "only the keys with --keys" in run(node, saved, "--quiet", code=1)[1] and conn.call("DBSIZE") == 0
+        counts, err = run(node, saved, "--keys")
         assert counts == {"imported": 1} and "lower than the source's" in err and "1 topics (--topic)" in err, err
 
         conn.call("CONFIG", "SET", "tier-grace", 6)
@@ -160,7 +162,7 @@ def test_flushall_is_undone():
         counts, _ = run(node, "--before", mistake, "--tmp", store.scratch, "--keys", "--topic", "t", "--settings")
         assert counts.pop("left_out") >= 2 and counts == {"imported": 2, "kept": 1, "topics": 1, "records": 1}, counts
         assert conn.call("MGET", "in-the-base", "in-the-log", "rewritten") == [b"1", b"1", b"new"]
-        assert run(node, store.url, "--index", mistake, "--tmp", store.scratch)[0] == {}
+        assert run(node, store.url, "--index", mistake, "--keys", "--tmp", store.scratch)[0] == {}
         run(node, "--index", moment(node)[0] + 1000, "--tmp", store.scratch, code=1)
         assert sorted(os.listdir(store.scratch)) == ["archive", "files"]
 

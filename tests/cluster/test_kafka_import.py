@@ -215,7 +215,9 @@ def test_records_without_a_timestamp():
         mock.do("topic_create", "timeless", 1, 1)
         with contextlib.closing(Kafka(mock.port(1))) as kafka:
             assert kafka.produce("timeless", 0, bytes(first) + format_0 + batch_at(2, [b"c"])) == (0, 0)
-        move(mock.bootstrap, target, "--group", "none")
+        assert "not report the settings" in move(mock.bootstrap, target, "--group", "none", code=1)
+        assert produce(target, "timeless", batch([b"too early"]))[0] == TOO_LARGE
+        move(mock.bootstrap, target, "--group", "none", "--allow-loss")
     assert [r["ts"] for r in records(address(target), "timeless")] == [-1, -1, now]
     assert target.call("HF.TOPIC", "SEEK", "timeless", 0) == [2]
     with contextlib.closing(Kafka(target.kafka_port)) as kafka:
@@ -368,7 +370,7 @@ def test_every_step_notices_an_open_transaction():
         follower.expect(text)
         follower.expect('"lag":2')
         assert "caught up" not in follower.text()
-    with importing(*args) as copy:
+    with importing(*args, "--allow-loss") as copy:
         copy.expect("waiting for open transactions")
         later = Transaction(source, "n2", "n.t", b"not awaited")
         unfinished.end(False)
@@ -525,7 +527,8 @@ def test_groups_outside_of_the_copy():
     assert "group l-behind: the cluster has deleted records" in move(brokers, target, "--cut-over", *selection, code=1)
     assert produce(target, "l.t", batch([b"too early"]))[0] == TOO_LARGE
     source.call("HF.GROUP", "COMMIT", "l-behind", "l.t", 0, 2)
-    assert "group l-ahead: its offset in topic l.t, partition 0 is after the end" in move(brokers, target, *selection)
+    for options, code in ((), 1), (("--allow-loss",), 0):
+        assert "l.t, partition 0 is after the end" in move(brokers, target, *selection, *options, code=code)
     assert offsets(target, "l-ahead") == [(b"l.t", 0, 5, b"")]
     assert " 0 differences" in move(brokers, target, "--verify", *selection)
     target.call("HF.GROUP", "COMMIT", "l-ahead", "l.t", 0, 4)
@@ -583,7 +586,7 @@ def test_the_mock_cluster_changes_leaders_and_deletes_records():
         fill(300, 10)
         with contextlib.closing(Kafka(mock.port(3))) as kafka:
             assert kafka.ask(OFFSET_COMMIT, 2, "g", -1, "", -1, [("t", [(1, 17, "")])]) == ([("t", [(1, 0)])],)
-        with following(mock.bootstrap, c.leader(), "--group", "g") as follower:
+        with following(mock.bootstrap, c.leader(), "--group", "g", "--allow-loss") as follower:
             assert "so the copies keep their records forever" in follower.text()
             for partition in range(3):
                 mock.do("partition_set_leader", "t", partition, 2 + partition % 2)
@@ -593,7 +596,7 @@ def test_the_mock_cluster_changes_leaders_and_deletes_records():
                 mock.do("partition_set_leader", "t", partition, 3 - partition % 2)
             fill(60, 100000, "-p", 0)
             target = c.leader()
-            move(mock.bootstrap, target, "--cut-over", "--group", "g")
+            move(mock.bootstrap, target, "--cut-over", "--group", "g", "--allow-loss")
             assert follower.wait(PATIENCE) == 0
         assert ranges(target, "t")[0][0] > 0
         assert records(address(target), "t") == records(mock.bootstrap, "t")
@@ -612,7 +615,7 @@ def test_the_coordinator_of_a_group_moves():
         mock.do("topic_create", "k.t", 1, 3)
         kcat(mock.bootstrap, "-P", "-t", "k.t", text="1\n2\n3\n")
         commit(3, 1)
-        with following(mock.bootstrap, target, "--group", "k-group"):
+        with following(mock.bootstrap, target, "--group", "k-group", "--allow-loss"):
             # The mock's brokers return the offsets of every group unless they have errors to return.
             for _ in range(1000):
                 mock.do("broker_push_request_error_rtts", 3, OFFSET_FETCH, c_size_t(1), NOT_COORDINATOR, 0)

@@ -128,7 +128,7 @@ def test_the_cluster_names_its_archive():
         assert code == 0 and out.startswith(f"history {name}: "), out + errors
         c.leader().call("CONFIG", "SET", "archive-interval", 60000)
         c.leader().call("SET", "just", "written")
-        code, out, errors = tool("import", *at(c.leader()), "--at", "now", "--dry-run", env=store.env)
+        code, out, errors = tool("import", *at(c.leader()), "--at", "now", "--keys", "--dry-run", env=store.env)
         assert code == 0 and f"the state after entry {moment(c.leader())[0]} " in errors, out + errors
         store.env = {**store.env, "AWS_SECRET_ACCESS_KEY": "wrong-secret"}
         errors = store.refused("archive", "list", store.url)

@@ -295,7 +295,8 @@ def test_round_trip():
         succeed_cleanly("import", os.path.join(origin.dir, "dump.rdb"), *at(node))
         for kind in available():
             destination = Source(kind)
-            succeed_cleanly("export", "--rdb", os.path.join(destination.dir, "dump.rdb"), *at(node))
+            succeed_cleanly("export", "--rdb", os.path.join(destination.dir, "dump.rdb"), "--target", "redis-7.0",
+                            *at(node))
             with destination:
                 assert_equal(expected, data_of(destination))
                 node.call("FLUSHALL")

@@ -69,7 +69,8 @@ def test_an_append_only_file_is_imported():
     refuse("cannot apply INCR", "import", str(aof), "--tmp", str(tmp), *at(c.nodes[0]))
     assert c.call("DBSIZE") == 2 and c.call("GET", b) == b"replaced"
     aof.write_bytes(b"".join(encode(*words) for words in commands))
-    succeed("import", str(aof), "--tmp", str(tmp), *at(c.nodes[0]))
+    refuse("already exists", "import", str(aof), "--tmp", str(tmp), *at(c.nodes[0]))
+    succeed("import", str(aof), "--existing", "replace", "--tmp", str(tmp), *at(c.nodes[0]))
     assert (c.call("DBSIZE"), c.call("LLEN", b), c.call("GET", kept)) == (303, 9000, b"1")
     assert (c.call("GET", a), c.call("PEXPIRETIME", a)) == (b"3001", now_ms + 3600_000)
     assert c.call("FCALL", "seven", 1, b) == 7
@@ -160,10 +161,10 @@ def test_all_shards_are_exported():
     os.mkdir(folder)
     with Cluster(1) as single:
         for name, words in ("saved", [path]), ("running", at(c.nodes[1])):
-            result = json.loads(succeed("export", *words, "--rdb", f"{folder}/{name}", "--json"))
+            result = json.loads(succeed("export", *words, "--rdb", f"{folder}/{name}", "--allow-loss", "--json"))
             assert (result["keys"], result["losses"]["leases"]) == (c.call("DBSIZE"), 1), result
             single.leader().call("FLUSHALL")
-            succeed("import", f"{folder}/{name}", *at(single.leader()))
+            succeed("import", f"{folder}/{name}", "--keys", *at(single.leader()))
             assert [int(single.leader().call("GET", key)) for key in c.counters] == [
                 saved_number(f"{path}/shard-{shard}.zst", key) if name == "saved" else int(c.call("GET", key))
                 for shard, key in enumerate(c.counters)]
@@ -301,9 +302,10 @@ def check_partial_backup(c, dead):
                   ("import", path, *at(node)), ("import", path, "--shard", dead, *at(node))]:
         refuse(mark, *words)
     assert not os.path.exists(out) and mark in succeed("backup", "verify", "--partial", path)
-    assert json.loads(succeed("export", path, "--shard", shards[1], "--rdb", out, "--json"))["keys"] == 1
+    result = succeed("export", path, "--shard", shards[1], "--rdb", out, "--allow-loss", "--json")
+    assert json.loads(result)["keys"] == 1
     node.call("DEL", keys[1])
-    succeed("import", path, "--shard", shards[1], *at(node))
+    succeed("import", path, "--shard", shards[1], "--keys", *at(node))
     assert int(node.call("GET", keys[1])) == second
 
 

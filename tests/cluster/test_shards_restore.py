@@ -174,7 +174,7 @@ def test_the_archive_restores_a_shard_and_continues():
             samples[shard].check_writable(other)
         served(node, "HF.ARCHIVE", "SYNC")
         history = as_map(node.call("HF.ARCHIVE", "STATUS"))["history"]
-        succeed("export", store.url, "--history", history, "--rdb", os.path.join(c.dir, "dump.rdb"))
+        succeed("export", store.url, "--history", history, "--rdb", os.path.join(c.dir, "dump.rdb"), "--allow-loss")
         with open(os.path.join(c.dir, "dump.rdb"), "rb") as f:
             assert sorted(re.findall(b"archived|later.", f.read())) == [b"archived", b"later0"]
 

@@ -189,7 +189,7 @@ def test_sql_and_export_choose_their_shards():
     fork = json.loads(run("archive", "list", "--json", "--shard", 1))["histories"][0]["fork_index"]
     counts = [int(succeed("sql", c.archive, "--index", f"0:{fork}", "--shard", shard, query)) for shard in (0, 1)]
     assert counts == [sum((slot_of(key) >= 8192) == upper for key in KEYS) for upper in (False, True)]
-    result = succeed("export", c.archive, "--at", c.eras[2].time, "--rdb", f"{c.dir}/all.rdb", "--json")
+    result = succeed("export", c.archive, "--at", c.eras[2].time, "--rdb", f"{c.dir}/all.rdb", "--allow-loss", "--json")
     assert json.loads(result)["keys"] == len(KEYS)
     succeed("export", c.archive, "--at", c.eras[2].time, "--sqlite", f"{c.dir}/tenant.db", "--sql-database", c.tenant)
     with contextlib.closing(sqlite3.connect(f"{c.dir}/tenant.db")) as db:
@@ -221,7 +221,7 @@ def test_a_flush_is_undone():
     c.call("SET", KEYS[0], "newer")
     parts = log("--command", "flushall")
     assert sorted(part["shard"] for part in parts) == [0, 1, 2]
-    run("import", "--before", parts[0]["position"])
+    run("import", "--keys", "--before", parts[0]["position"])
     assert values(c.nodes[0], [*KEYS, late]) == [b"newer", *c.eras[2].values[1:], b"acknowledged"]
     for era in c.eras:
         run("import", "--at", era.time, "--match", "user:*", "--existing", "replace")

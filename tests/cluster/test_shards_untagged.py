@@ -306,7 +306,7 @@ def test_backups_and_recoveries_keep_the_choice():
         c.call("SET", key, os.urandom(1100_000))
     n_keys = c.call("DBSIZE")
     succeed("backup", "--out", path, *s)
-    assert json.loads(succeed("export", path, "--rdb", f"{c.dir}/all.rdb", "--json"))["keys"] == n_keys
+    assert json.loads(succeed("export", path, "--rdb", f"{c.dir}/all.rdb", "--allow-loss", "--json"))["keys"] == n_keys
     c.nodes[1].call("FLUSHDB")
     succeed("import", path, "--match", FAR, *s)
     assert c.call("KEYS", "*") == [FAR.encode()]

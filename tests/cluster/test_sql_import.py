@@ -298,6 +298,12 @@ def check_dumps(u, expected):
     assert "holdfast import" in u.run("sql", stdin="PRAGMA writable_schema=ON;", code=1)
     assert "holdfast import" in u.run("sql", f".read {u.save('d1.sql', D1)}", code=1)
     assert "line 6: the text is not UTF-8" in u.run("import", "-", code=1, stdin=(D1 + "-- é").encode("cp1252"))
+    table = "CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES (1);"
+    counter = "CREATE TABLE sqlite_sequence(name,seq); INSERT INTO sqlite_sequence VALUES ('t', 7);"
+    for text in (table + counter, counter + table + "CREATE TABLE sqlite_stat1(tbl,idx,stat);",
+                 table + "DROP TABLE IF EXISTS sqlite_sequence;" + counter):
+        u.run("import", "-", "--format", "sql", "--existing", "replace", stdin=text)
+        assert u.query("INSERT INTO t VALUES (NULL) RETURNING id", "SQL.EXEC") == [[8]], text
     u.run("import", "d1.sql", "--existing", "replace")
     files = sorted(os.listdir(u.dir))
     for data, message in [(D1 + "\nINSERT INTO user\nVALUES(1);", "bad.sql, line 7: UNIQUE"),
@@ -326,11 +332,11 @@ def check_compressions(u, expected):
                                 ("a.zip", u.read("a.zip"), "zip file"), ("a.txt", "a,b\n", "--format csv")]:
         assert message in u.run("import", u.save(name, data), code=1), name
     u.node.call("SET", "key", "value")
-    u.run("export", "--rdb", "dump.rdb")
+    u.run("export", "--rdb", "dump.rdb", "--allow-loss")
     u.run("backup", "--out", "backup.zst")
     for stdin in zstd(u.read("dump.rdb")), gzip.compress(u.read("backup.zst")):
         u.node.call("FLUSHALL")
-        assert "1 keys imported" in u.run("import", "-", stdin=stdin)
+        assert "1 keys imported" in u.run("import", "-", "--keys", stdin=stdin)
 
 
 def check_additions(c, expected):

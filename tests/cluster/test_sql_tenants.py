@@ -218,10 +218,10 @@ def check_backup(node, folder):
     assert not {"absent", "small"} & set(listed(node))
     refused(node, "import", backup, "--sql-database", "bolt", "--keys", code=2)
 
-    for words, notice in ((["import", backup, "--dry-run"], "2 named SQL databases"),
+    for words, notice in ((["import", backup, "--keys", "--dry-run"], "2 named SQL databases"),
                           (["import", backup, "--tables", "--dry-run"], "2 named SQL databases"),
                           (["export", backup, "--sqlite", out, "--force"], "2 others"),
-                          (["export", backup, "--rdb", out, "--force"], "3 SQL databases")):
+                          (["export", backup, "--rdb", out, "--force", "--allow-loss"], "3 SQL databases")):
         code, _, err = tool(*at(node), *words)
         assert code == 0 and notice in err, (words, err)
 

@@ -142,7 +142,7 @@ def test_the_flush_of_a_tenant_is_no_part_of_that_of_the_root():
     node.call("SET", key, "kept")
     for conn in near, node, far:
         conn.call("FLUSHDB")
-    undo("--before", log("--root", "--shard", 0, "--command", "flushdb")[-1]["position"])
+    undo("--keys", "--before", log("--root", "--shard", 0, "--command", "flushdb")[-1]["position"])
     assert node.call("GET", key) == b"kept"
 
 
@@ -161,7 +161,7 @@ def test_sql_and_export_read_one_tenant():
     assert c.store.run("sql", c.store.url, *before_split, "SELECT count(*) FROM keys") == "0\n"
     for option in "--rdb", "--out", "--sqlite":
         for source in (c.store.url, *before_split), (saved,):
-            c.store.run("export", *source, *within, option, out, "--force")
+            c.store.run("export", *source, *within, option, out, "--force", *["--allow-loss"] * (option == "--rdb"))
             content = pathlib.Path(out).read_bytes()
             assert c.far.note(1) in content and c.near.note(1) not in content, (option, source)
     with contextlib.closing(sqlite3.connect(out)) as db:

@@ -187,7 +187,7 @@ def test_the_option_never_reaches_the_root():
                        check=True, timeout=PATIENCE)
         assert succeed("consume", "lines", *option) == "line\n"
         conn.call("SET", "holdfast:import:mine", 1)
-        succeed("export", *option, "--rdb", f"{c.dir}/dump.rdb")
+        succeed("export", *option, "--rdb", f"{c.dir}/dump.rdb", "--allow-loss")
         succeed("backup", *at(node), "--out", f"{c.dir}/backup")
         for source in ("dump.rdb", "backup"):
             conn.call("FLUSHALL")
@@ -337,7 +337,8 @@ def test_moving_in():
             node.call("HF.TOPIC", "CREATE", topic, "SET", "placement.tag", "acme")
             node.call("HF.PRODUCE", topic, "VALUE", "v")
         succeed("backup", *at(node), "--out", path)
-        assert run(node, "import", "all", path)["keys"] == 2
+        fails("named SQL databases", node, "import", "all", path)
+        assert run(node, "import", "all", path, "--allow-loss")["keys"] == 2
         create(node, "acme")
         shop(node, "shop")
         succeed("backup", *at(node), "--out", path, "--force")
@@ -353,13 +354,13 @@ def test_moving_in():
         run(node, "import", "shop", path, "--yes")
         run(node, "import", "second", path, "--from", "shop")
         assert count_orders(login(node, "shop")) == count_orders(inside(node, "second")) == 1
-        assert run(node, "import", "third", path, "--from-root")["topics"] == 2
+        assert run(node, "import", "third", path, "--from-root", "--allow-loss")["topics"] == 2
 
         with contextlib.closing(sqlite3.connect(f"{c.dir}/plain.db")) as db:
             db.execute("CREATE TABLE t AS SELECT 6 AS x")
         run(node, "import", "acme", f"{c.dir}/plain.db", "--yes")
         assert login(node, "acme").call("SQL.QUERY", "SELECT x FROM t")[3] == [[6]]
-        succeed("export", path, "--rdb", f"{c.dir}/dump.rdb")
+        succeed("export", path, "--rdb", f"{c.dir}/dump.rdb", "--allow-loss")
         assert run(node, "import", "rdb", f"{c.dir}/dump.rdb")["keys"] == 2
         pathlib.Path(c.dir, "log.aof").write_bytes(conn.encode("INCR", "n") * 3)
         run(node, "import", "aof", f"{c.dir}/log.aof")
@@ -457,7 +458,8 @@ def test_a_dropped_tenant_returns_with_its_permissions():
         run(node, "drop", "acme", "--yes")
         node.call("ACL", "SETUSER", "taken", "on", ">own", "+ping")
 
-        with paused_at("tenant-switched", *restore) as finish:
+        refuse('another user has the name "taken"', *restore)
+        with paused_at("tenant-switched", *restore, "--allow-loss") as finish:
             assert error_of(node.conn(), "AUTH", "acme", "new secret").startswith("WRONGPASS")
             code, errors = finish()
         assert code == 0 and "reports" in errors and "taken" in errors, errors
@@ -502,7 +504,7 @@ def test_a_selection_of_nothing_changes_nothing():
         open_shop(node.conn())
         node.call("SQL.DATABASE", "CREATE", "empty")
         succeed("backup", *at(node), "--out", path)
-        succeed("export", path, "--rdb", f"{c.dir}/dump.rdb")
+        succeed("export", path, "--rdb", f"{c.dir}/dump.rdb", "--allow-loss")
         conn = shop(node, "acme")
         for source in ((path, "--match", "typo*"), (path, "--match", "typo*", "--topic", "orders"),
                        (path, "--topic", "typo*"), (path, "--sql-database", "typo"), (path, "--sql-database", "empty"),

@@ -919,7 +919,7 @@ def test_subcommands_move_to_a_member_of_the_same_cluster():
         rdb.flush()
         for words, command, answer, wanted in (
                 (("topic", "list"), "HF.TOPIC LIST", b"*0\r\n", 0),
-                (("import", rdb.name), "RESTORE", b"+OK\r\n", 0),
+                (("import", rdb.name, "--existing", "replace"), "RESTORE", b"+OK\r\n", 0),
                 (("import", "--abandon"), "HF.FOLLOW LIST", b"*0\r\n", 0),
                 (("import", f"redis://{source.address}", "--verify"), "HF.FOLLOW LIST", b"*0\r\n", 0),
                 (("sql", "SELECT 1"), "SQL.RUN", b"-ERR final\r\n", 1)):

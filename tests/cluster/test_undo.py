@@ -164,7 +164,8 @@ def check_later_changes(o):
     counts, err = o.table("t", code=1)
     assert counts == {"tables": 1, "rows": 2, "failed": 3} and "the table moved uses that name" in err, (counts, err)
     o.sql("DROP TABLE t; CREATE TABLE t(mail, id INTEGER PRIMARY KEY)")
-    counts, err = o.table("t")
+    assert "--allow-loss" in o.table("t", code=1)[1] and o.rows("SELECT id FROM t") == []
+    counts, err = o.table("t", "--allow-loss")
     assert counts == {"rows": 2} and "no longer has the column note" in err and "CREATE INDEX by_note" in err, err
     o.sql("DROP TABLE t; CREATE TABLE t(id, mail, note)")
     assert "no longer has a primary key" in o.table("t", code=1)[1]

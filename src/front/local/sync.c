@@ -56,8 +56,9 @@ const struct hf_command hf_commands_sync[] = {
         .operate = operate_sync,
         .audit = {.kind = HF_AUDIT_BACKUP},
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "After REPLCONF rdb-only 1, sends all keys and function libraries as an RDB file of Redis "
-                           "7.0 and closes the connection, for redis-cli --rdb. The file contains every write that was "
+                .summary = "After REPLCONF rdb-only 1, sends all keys and function libraries as an RDB file in the "
+                           "oldest format that represents them and closes the connection, for redis-cli --rdb. The "
+                           "file contains every write that was "
                            "acknowledged before. No stream of commands follows.",
                 .since = "0.3.0",
                 .complexity = "O(N) with N the size of the state",

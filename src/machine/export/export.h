@@ -45,7 +45,8 @@ struct hf_export {
     int (*write)(void *data, struct hf_slice bytes);
     /* Results, which `write` may read as progress. */
     uint64_t keys, libraries, bytes;
-    uint64_t crc; /* of these bytes */
+    uint64_t crc;              /* of these bytes */
+    enum hf_rdb_format needed; /* the oldest format of Redis that represents all keys */
     struct {
         uint64_t n;
         char examples[HF_EXPORT_EXAMPLES_SIZE]; /* the first names, quoted and printable */
@@ -55,6 +56,11 @@ struct hf_export {
 /* Returns 0, the error of `write`, or that of the store, for which hf_store_error has the reason. The output of a
  * failed export lacks its end, so no server loads it. */
 HF_MUST_CHECK int hf_export_rdb(struct hf_export *e, struct hf_store *store);
+
+/* Zeroes the results, for another export. */
+void hf_export_reset(struct hf_export *e);
+/* If a newer format than the target is needed, makes that the target, resets `e` and returns true. */
+bool hf_export_raise_format(struct hf_export *e);
 
 /* The name of a loss in JSON, such as "field_expiry". */
 const char *hf_export_loss_name(enum hf_export_loss loss);

@@ -9,16 +9,15 @@
 
 static const struct {
     const char *name, *one, *many, *consequence;
+    enum hf_rdb_format kept_by;
 } losses[HF_LOSSES] = {
     [HF_LOSS_FIELD_EXPIRY] = {"field_expiry", "hash with expiring fields", "hashes with expiring fields",
-                              "the fields no longer expire; holdfast export keeps their expiry with --target redis-7.4 "
-                              "or valkey-9"},
+                              "the fields do not expire before redis-7.4 and valkey-9", HF_RDB_REDIS_7_4},
     [HF_LOSS_PRODUCERS] = {"stream_producers", "stream with idempotent producers", "streams with idempotent producers",
-                           "their ids and settings are omitted; holdfast export keeps them with --target redis-8.6"},
+                           "their ids and settings are omitted before redis-8.6", HF_RDB_REDIS_8_6},
     [HF_LOSS_RELEASED] = {"released_entries", "stream with entries released by XNACK",
                           "streams with entries released by XNACK",
-                          "the entries are pending for the consumer \"released\"; holdfast export keeps them without a "
-                          "consumer with --target redis-8.8"},
+                          "the entries are pending for the consumer \"released\" before redis-8.8", HF_RDB_REDIS_8_8},
     [HF_LOSS_PORTABILITY] = {"unportable_streams", "stream with a value whose encoding differs between releases",
                              "streams with values whose encoding differs between releases",
                              "do not load this file into Redis 8.8, Valkey 9.1 or later; use holdfast export with "
@@ -41,6 +40,8 @@ void export_note_loss(struct hf_export *e, enum hf_export_loss loss, unsigned da
     size_t i, used = strlen(examples);
     struct hf_buf text = {0};
 
+    if (losses[loss].kept_by > e->needed)
+        e->needed = losses[loss].kept_by;
     if (++e->losses[loss].n > EXAMPLES_MAX)
         return;
     hf_buf_printf(&text, "%s\"", used != 0 ? ", " : "");

@@ -171,6 +171,8 @@ static void put_consumers_of_pass(struct writing *w, bool has_ids)
         put_time(w, c.seen_ms);
         if (w->run->e->target.format >= HF_RDB_REDIS_7_2)
             put_time(w, c.active_ms);
+        else if (c.active_ms != c.seen_ms && w->run->e->needed < HF_RDB_REDIS_7_2)
+            w->run->e->needed = HF_RDB_REDIS_7_2; /* later releases would take one time for the other */
         if (i == w->first) {
             put_counted(w, c.n_pending, has_ids || c.n_pending != 0, put_owned);
         } else {

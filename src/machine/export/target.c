@@ -49,3 +49,18 @@ bool hf_export_parse_target(const char *text, struct hf_export_target *out)
     }
     return false;
 }
+
+void hf_export_reset(struct hf_export *e)
+{
+    *e = (struct hf_export){
+        .target = e->target, .only_functions = e->only_functions, .data = e->data, .write = e->write};
+}
+
+bool hf_export_raise_format(struct hf_export *e)
+{
+    if (e->needed <= e->target.format)
+        return false;
+    e->target = (struct hf_export_target){e->needed, e->needed == HF_RDB_REDIS_8_8};
+    hf_export_reset(e);
+    return true;
+}

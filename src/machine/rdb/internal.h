@@ -126,7 +126,6 @@ bool hf_rdb_stream_tell(struct hf_rdb_stream_reading *r, enum hf_rdb_stream_what
 bool hf_rdb_stream_take_text(struct hf_rdb_stream_reading *r, struct hf_buf *room, struct hf_slice *out);
 struct hf_rdb_stream_id hf_rdb_take_stream_id(struct hf_reader *in);
 struct hf_rdb_stream_id hf_rdb_take_stream_id_of_lengths(struct hf_reader *in);
-int hf_rdb_stream_id_cmp(struct hf_rdb_stream_id a, struct hf_rdb_stream_id b);
 void hf_rdb_stream_read_group(struct hf_rdb_stream_reading *r, struct hf_slice name); /* starts after the name */
 /* Validates and measures a stream, given without its type byte, and reports its parts to cb unless that is NULL. */
 enum hf_rdb_result hf_rdb_walk_stream(uint8_t type, struct hf_slice rest, const struct hf_rdb_limits *limits,

@@ -148,6 +148,7 @@ enum hf_rdb_result hf_rdb_read_record(const struct hf_rdb_record *record, const 
 struct hf_rdb_stream_id {
     uint64_t ms, seq;
 };
+int hf_rdb_stream_id_cmp(struct hf_rdb_stream_id a, struct hf_rdb_stream_id b);
 
 /* The parts of a stream, in the order in which they are reported and written. */
 enum hf_rdb_stream_what {

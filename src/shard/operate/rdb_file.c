@@ -118,6 +118,8 @@ static void convert_run(struct hf_job *job)
         f->rc = hf_export_rdb(&f->export, hf_show_store(show));
     else
         f->file = NULL;
+    if (f->rc == 0 && hf_export_raise_format(&f->export) && (f->rc = fs->truncate(fs, f->file, 0)) == 0)
+        f->rc = hf_export_rdb(&f->export, hf_show_store(show));
     if (hf_store_error(hf_show_store(show), &reason) == 0)
         reason = hf_strerror(f->rc);
     snprintf(f->why, sizeof f->why, "%s", reason);

@@ -11,6 +11,11 @@
 
 #define STEPS_A_POLL 10000
 
+/* Only SQLite may create sqlite_sequence, which some dumps create or fill before the first table that needs it. */
+#define RESERVED "object name reserved for internal use: "
+#define CREATE_COUNTERS                                                                                                \
+    "CREATE TABLE \"holdfast import\"(id INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE \"holdfast import\""
+
 struct hf_dump_db {
     sqlite3 *db;
     int status; /* of opening it */
@@ -162,10 +167,17 @@ const char *hf_dump_db_run(struct hf_dump_db *db, const char *statement)
     error = execute(db, statement);
     if (error && is_insert && strcmp(error, "no such column: Inf") == 0)
         return execute_with_infinity(db, statement);
-    /* This build may lack the samples of ANALYZE, and no table may have AUTOINCREMENT any longer. */
+    if (error && (is_insert || hf_slice_is(verb, "delete")) && strcmp(error, "no such table: sqlite_sequence") == 0)
+        return execute(db, CREATE_COUNTERS) ? db->why : execute(db, statement);
+    if (error && strcmp(error, RESERVED "sqlite_sequence") == 0)
+        return execute(db, CREATE_COUNTERS);
+    if (error && strcmp(error, "table sqlite_sequence may not be dropped") == 0)
+        return execute(db, "DELETE FROM sqlite_sequence");
+    if (error && sqlite3_strglob(RESERVED "sqlite_stat[1234]", error) == 0)
+        return execute(db, "ANALYZE sqlite_schema");
+    /* This build may lack the samples of ANALYZE. */
     if (error && (is_insert || hf_slice_is(verb, "delete")) &&
-        (sqlite3_strglob("no such table: sqlite_stat[234]", error) == 0 ||
-         strcmp(error, "no such table: sqlite_sequence") == 0))
+        sqlite3_strglob("no such table: sqlite_stat[234]", error) == 0)
         return NULL;
     return !error && db->is_stale ? reload_schema(db) : error;
 }
@@ -179,8 +191,14 @@ const char *hf_dump_db_finish(struct hf_dump_db *db)
         return error;
     if (!sqlite3_get_autocommit(db->db))
         return "the dump ends without COMMIT, and may be truncated";
-    error = execute(db, "PRAGMA writable_schema = RESET; SELECT 1 FROM sqlite_schema LIMIT 0");
-    if (!error && (disk_query_int(db->db, "SELECT count(*) FROM sqlite_schema", &n) != SQLITE_OK || n == 0))
+    /* Without a DELETE, a table has the counter of its rows and that of the dump. SQLite would use the first. */
+    error = execute(db, "DELETE FROM sqlite_sequence WHERE rowid NOT IN (SELECT id FROM"
+                        " (SELECT rowid AS id, max(CAST(seq AS INTEGER)) FROM sqlite_sequence GROUP BY name))");
+    if (!error || strcmp(error, "no such table: sqlite_sequence") == 0)
+        error = execute(db, "PRAGMA writable_schema = RESET; SELECT 1 FROM sqlite_schema LIMIT 0");
+    if (!error &&
+        (disk_query_int(db->db, "SELECT count(*) FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*'", &n) != SQLITE_OK ||
+         n == 0))
         return "the dump creates no table";
     return error;
 }

@@ -32,12 +32,11 @@ static void print_help(void)
         "backup or the database (state-N.db) of a stopped node; a moment of ARCHIVE; or, without either, the\n"
         "running cluster with every previously acknowledged write. The input is not modified. With several\n"
         "shards, --rdb takes the cluster or the directory of its backup; --out takes the file of one shard.\n\n"
-        "      --rdb DUMP.rdb|-        write an RDB file with all databases and function libraries, which Redis\n"
-        "                              7.0 and later and Valkey load; - is standard output. Everything that the\n"
-        "                              file cannot represent, such as locks and topics, is reported\n"
-        "      --target RELEASE        the release that will load it, such as redis-8.6 or valkey-9.1. The\n"
-        "                              expiry of hash fields needs redis-7.4 or valkey-9, which do not load each\n"
-        "                              other's files\n"
+        "      --rdb DUMP.rdb|-        write an RDB file with all databases and function libraries; - is standard\n"
+        "                              output. It fails if the file cannot represent something, such as topics\n"
+        "      --allow-loss            write that file nevertheless, and list what it lacks\n"
+        "      --target RELEASE        the release that will load it, such as redis-8.6 or valkey-9.1. The default\n"
+        "                              is the oldest release of Redis, from 7.0 on, that represents all keys\n"
         "      --out PLAIN.db          write the keys as a SQLite database with indexes and the tables that\n"
         "                              `holdfast sql --help` lists\n"
         "      --sqlite TABLES.db      write the tables of one SQL database as an ordinary SQLite file\n"
@@ -116,7 +115,7 @@ struct plan {
     struct hf_state_input in;
     enum { FORMAT_KEY_TABLES, FORMAT_RDB, FORMAT_SQL_TABLES } format;
     const char *out, *node, *database;
-    bool replace, is_stale;
+    bool replace, is_stale, has_target, allows_loss;
     bool is_piped; /* to standard output */
     struct hf_export rdb;
     const struct hf_state_input *shards; /* the input of an RDB file, if that may have several shards */
@@ -137,12 +136,33 @@ static bool write_tables(const struct plan *plan, struct hf_show *show, const ch
     return rc == 0;
 }
 
+static bool pass_over_keys(struct plan *plan, struct hf_show *show, const char *part, int fd, uint64_t *index)
+{
+    hf_export_reset(&plan->rdb);
+    return plan->shards ? export_write_rdb_of_shards(&plan->rdb, plan->shards, fd, part, index)
+                        : export_write_rdb(&plan->rdb, show, fd, part, plan->in.from.is_quiet);
+}
+
+/* Only a complete pass shows the format and the losses. A pipe cannot be rewritten, so it gets a later pass. */
+static bool write_rdb(struct plan *plan, struct hf_show *show, const char *part, int fd, uint64_t *index)
+{
+    do {
+        if (!plan->is_piped && (ftruncate(fd, 0) != 0 || lseek(fd, 0, SEEK_SET) != 0)) {
+            tell_errno("cannot truncate", part);
+            return false;
+        }
+        if (!pass_over_keys(plan, show, part, plan->is_piped ? -1 : fd, index))
+            return false;
+    } while (!plan->has_target && hf_export_raise_format(&plan->rdb));
+    if (export_report_losses(&plan->rdb, plan->has_target) && !plan->allows_loss)
+        return hf_tool_fail(false, "nothing was exported; --allow-loss writes the file nevertheless");
+    return !plan->is_piped || pass_over_keys(plan, show, part, fd, index);
+}
+
 static bool write_content(struct plan *plan, struct hf_show *show, const char *part, int fd, uint64_t *index)
 {
-    if (plan->shards)
-        return export_write_rdb_of_shards(&plan->rdb, plan->shards, fd, part, index);
     if (plan->format == FORMAT_RDB)
-        return export_write_rdb(&plan->rdb, show, fd, part, plan->in.from.is_quiet);
+        return write_rdb(plan, show, part, fd, index);
     if (plan->format == FORMAT_SQL_TABLES)
         return export_write_sqlite(show, plan->database, fd, part, plan->in.from.is_quiet);
     return write_tables(plan, show, part);
@@ -331,8 +351,9 @@ static const char *complete_plan(struct plan *plan, const char *rdb, const char 
                "--help)";
     if (plan->database && !sqlite)
         return "holdfast: --sql-database applies only to --sqlite";
-    if (target && !rdb)
-        return "holdfast: --target applies only to --rdb";
+    plan->has_target = target != NULL;
+    if ((target || plan->allows_loss) && !rdb)
+        return "holdfast: --target and --allow-loss apply only to --rdb";
     if (target && !hf_export_parse_target(target, &plan->rdb.target))
         return "holdfast: --target takes redis-VERSION from 7.0 on or valkey-VERSION, such as redis-8 or valkey-9.1";
     if (from->archive && (plan->node || plan->is_stale))
@@ -362,6 +383,7 @@ int hf_tool_export(struct hf_tool *tool, int argc, char **argv)
         {"--rdb", .needs = "a file, or - for standard output", .text = &rdb},
         {"--sqlite", .needs = "a file", .text = &sqlite},
         {"--target", .needs = "a release such as redis-8 or valkey-9", .text = &target},
+        {"--allow-loss", .flag = &plan.allows_loss},
         HF_SQL_DATABASE_OPTION(tool),
         {"--node", .text = &plan.node},
         {"--stale", .flag = &plan.is_stale},

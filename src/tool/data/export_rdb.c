@@ -20,7 +20,7 @@ static int write_bytes(void *data, struct hf_slice bytes)
 {
     struct output *o = data;
 
-    for (size_t at = 0; at < bytes.len && !hf_tool_is_stopped();) {
+    for (size_t at = 0; o->fd >= 0 && at < bytes.len && !hf_tool_is_stopped();) {
         ssize_t n = write(o->fd, bytes.ptr + at, bytes.len - at);
 
         if (n >= 0) {
@@ -36,13 +36,15 @@ static int write_bytes(void *data, struct hf_slice bytes)
     return hf_tool_is_stopped() ? HF_E_CANCELED : 0;
 }
 
-static void print_losses(const struct hf_export *e)
+bool export_report_losses(const struct hf_export *e, bool has_target)
 {
     struct hf_buf out = {0};
+    bool has_loss = false;
 
     for (enum hf_export_loss loss = 0; loss < HF_LOSSES; loss++) {
         if (e->losses[loss].n == 0)
             continue;
+        has_loss |= loss != HF_LOSS_PORTABILITY || !has_target; /* the target itself loads such values */
         hf_buf_printf(&out, "%s  ", out.len == 0 ? "holdfast: this RDB format cannot represent:\n" : "");
         hf_export_describe_loss(e, loss, &out);
         hf_buf_put_u8(&out, '\n');
@@ -50,6 +52,7 @@ static void print_losses(const struct hf_export *e)
     if (out.len != 0)
         fwrite(out.data, 1, out.len, stderr);
     hf_buf_free(&out);
+    return has_loss;
 }
 
 bool export_write_rdb(struct hf_export *e, struct hf_show *show, int fd, const char *name, bool is_quiet)
@@ -76,8 +79,6 @@ bool export_write_rdb(struct hf_export *e, struct hf_show *show, int fd, const c
                hf_store_error(hf_show_store(show), &reason) != 0) {
         hf_tool_error("the export failed: %s", reason);
     } else {
-        if (!e->precedes_shard)
-            print_losses(e);
         return true;
     }
     return false;
@@ -113,10 +114,18 @@ bool export_write_rdb_of_shards(struct hf_export *e, const struct hf_state_input
 
 void export_put_rdb_counts(const struct hf_export *e, bool is_json, struct hf_buf *out)
 {
+    static const char *const releases[] = {[HF_RDB_REDIS_7_2] = "Redis 7.2 or Valkey",
+                                           [HF_RDB_VALKEY_9] = "Valkey 9",
+                                           [HF_RDB_REDIS_7_4] = "Redis 7.4",
+                                           [HF_RDB_REDIS_8_6] = "Redis 8.6",
+                                           [HF_RDB_REDIS_8_8] = "Redis 8.8"};
+
     if (!is_json) {
         hf_buf_printf(out, ", %" PRIu64 " key%s", e->keys, e->keys == 1 ? "" : "s");
         if (e->libraries != 0)
             hf_buf_printf(out, ", %" PRIu64 " function librar%s", e->libraries, e->libraries == 1 ? "y" : "ies");
+        if (e->target.format != HF_RDB_REDIS_7_0)
+            hf_buf_printf(out, "; it needs at least %s", releases[e->target.format]);
         return;
     }
     hf_buf_printf(out, ",\"keys\":%" PRIu64 ",\"libraries\":%" PRIu64 ",\"losses\":{", e->keys, e->libraries);

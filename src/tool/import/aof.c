@@ -93,12 +93,25 @@ static bool has_keys(struct import *im)
     return is_found;
 }
 
-static bool may_add_to_keys(const struct replay *r)
+static bool has_libraries(struct import *im)
 {
-    if (r->im->plan->existing != IMPORT_REPLACE)
-        hf_tool_error("the cluster has keys, and the commands of an append-only file cannot keep any of "
-                      "them; use --existing replace. Nothing was imported");
-    else if (r->files->sweeper)
+    redisReply *reply = import_call(im, WORDS(W("FUNCTION"), W("LIST")));
+    bool is_found = reply && hf_tool_count(reply) != 0;
+
+    freeReplyObject(reply);
+    return is_found;
+}
+
+/* An import that was interrupted in its base file starts again, and replaces its own keys. */
+static bool may_add(const struct replay *r, bool finds_keys)
+{
+    bool is_repeated = follow_position(r->applier)->phase == FOLLOW_LOADING && r->im->plan->existing != IMPORT_KEEP;
+
+    if (r->im->plan->existing != IMPORT_REPLACE && !is_repeated && (finds_keys || has_libraries(r->im)))
+        hf_tool_error("the cluster has %s, and the commands of an append-only file cannot keep any of them; use "
+                      "--existing replace. Nothing was imported",
+                      finds_keys ? "keys" : "function libraries");
+    else if (finds_keys && r->files->sweeper)
         hf_tool_error("the append-only file contains %s, which would affect the keys that the cluster has; import "
                       "it into an empty cluster. Nothing was imported",
                       r->files->sweeper);
@@ -231,7 +244,7 @@ static int replay(struct replay *r)
     resumes = resumes && replaces; /* the keys may have been deleted since the interruption */
     if (r->im->exit != HF_TOOL_OK || follow_is_failed(r->applier))
         return r->im->exit != HF_TOOL_OK ? r->im->exit : follow_exit(r->applier);
-    if (replaces && !resumes && !may_add_to_keys(r))
+    if (!resumes && !may_add(r, replaces))
         return HF_TOOL_FAILED;
     if (r->im->plan->is_dry || ((resumes ? resume(r) : start(r, id, replaces)) && follow_end(r->applier)))
         return print_result(r);

@@ -34,6 +34,14 @@ static bool has_line_ends(const struct hf_args *args)
     return true;
 }
 
+/* The parser would wait for a CR. */
+static bool has_bare_lf(struct hf_slice command)
+{
+    const uint8_t *end = memchr(command.ptr, '\n', command.len);
+
+    return end && end[-1] != '\r';
+}
+
 enum aof_found aof_next(struct aof_reader *r)
 {
     const struct hf_args *args = &r->parser.args;
@@ -51,6 +59,8 @@ enum aof_found aof_next(struct aof_reader *r)
         return r->is_in_transaction ? AOF_TRUNCATED : AOF_END;
     if (r->bytes.ptr[r->at] != '*')
         return AOF_DAMAGED;
+    if (has_bare_lf(hf_slice(r->bytes.ptr + r->at, r->bytes.len - r->at)))
+        return AOF_CONVERTED;
     status = hf_resp_parse(&r->parser, hf_slice(r->bytes.ptr + r->at, r->bytes.len - r->at), &n);
     if (status == HF_RESP_MORE)
         return AOF_TRUNCATED;

@@ -9,6 +9,7 @@ enum aof_found {
     AOF_END,
     AOF_TRUNCATED, /* the bytes end inside a command, an annotation or a transaction */
     AOF_DAMAGED,
+    AOF_CONVERTED, /* to the line ends of Unix */
 };
 
 struct aof_reader {

@@ -300,13 +300,14 @@ static void put_count(struct hf_buf *line, bool is_requested, uint64_t n, const 
         hf_buf_printf(line, "%s%" PRIu64 " %s", line->len ? ", " : "", n, what);
 }
 
-void import_print_omissions(const struct import *im, const struct import_source *s)
+bool import_check_omissions(const struct import *im, const struct import_source *s)
 {
     const struct import_shard *tables = import_shard_of(s, hf_hash_slot(W(HF_PAGES_DEFAULT)));
     struct hf_store *store = s->store;
     uint64_t n_functions = count_listed(store, "FUNCTION"), n_users = 0, n_settings = 0, n_databases = 0;
     const struct import_plan *plan = im->plan;
     struct hf_buf line = {0};
+    bool is_refused;
 
     for (uint32_t i = 0; i < s->n_shards; i++)
         n_databases += hf_pages_totals(hf_store_pages(s->shards[i].store)).n_named;
@@ -320,9 +321,11 @@ void import_print_omissions(const struct import *im, const struct import_source 
     put_count(&line, plan->table_patterns.len != 0, tables ? hf_store_pages_state(tables->store).n_pages : 0,
               "pages of SQL tables (--table)");
     put_count(&line, im->tool->sql_database != NULL, n_databases, "named SQL databases (--sql-database)");
+    is_refused = line.len != 0 && plan->lacks_selection && !plan->allows_loss;
     put_count(&line, false, hf_store_lease_count(store), "leases");
     put_count(&line, false, hf_store_session_count(store), "sessions");
-    if (line.len != 0)
+    if (line.len != 0 && (is_refused || !plan->is_quiet))
         hf_tool_error("the source also has %.*s", (int)line.len, (const char *)line.data);
     hf_buf_free(&line);
+    return !is_refused || hf_tool_fail(false, "nothing was imported; select these too, or only the keys with --keys");
 }

@@ -61,7 +61,8 @@ static void note_command(struct import_files *f, struct hf_slice name)
             f->sweeper = sweepers[i];
 }
 
-/* Like Redis, this accepts an incomplete command or transaction only at the end of the last file. */
+/* A crash leaves an incomplete command or transaction at the end of the last file. So does an incomplete copy, or a
+ * damaged length anywhere in it. */
 static bool check_commands(struct import_files *f, struct import_file *file, const char *name, bool is_last)
 {
     uint64_t n_complete = f->n_commands;
@@ -83,10 +84,14 @@ static bool check_commands(struct import_files *f, struct import_file *file, con
     if (found == AOF_END)
         return true;
     if (found == AOF_TRUNCATED && is_last)
-        return hf_tool_fail(true, "%s ends inside a %s; its last %zu bytes are ignored, as Redis would ignore them",
-                            name, r.is_in_transaction ? "transaction" : "command", file->bytes.len - file->end);
+        return hf_tool_fail(f->allows_loss, "%s ends inside a %s, so its last %zu bytes are unusable%s", name,
+                            r.is_in_transaction ? "transaction" : "command", file->bytes.len - file->end,
+                            f->allows_loss ? "" : "; nothing was imported. " IMPORT_ALLOW_LOSS);
     return hf_tool_fail(false, "%s is %s (byte %zu); nothing was imported. redis-check-aof can examine it", name,
-                        found == AOF_TRUNCATED ? "truncated, and is not the last file" : "damaged", r.at);
+                        found == AOF_TRUNCATED   ? "truncated, and is not the last file"
+                        : found == AOF_CONVERTED ? "damaged: its lines end with LF instead of CRLF"
+                                                 : "damaged",
+                        r.at);
 }
 
 /* Takes over the mapping. */

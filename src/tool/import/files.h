@@ -19,8 +19,9 @@ struct import_file {
 };
 
 struct import_files {
-    const char *tmp; /* in */
-    bool is_single;  /* in: accept one file of several */
+    const char *tmp;  /* in */
+    bool is_single;   /* in: accept one file of several */
+    bool allows_loss; /* in: accept an incomplete end */
 
     struct import_file *at; /* only the first can have RDB data */
     size_t n;

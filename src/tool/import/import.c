@@ -38,47 +38,47 @@ static void print_help(void)
         "import continues after a failover; if it is interrupted, run it again.\n\n"
         "A SQLite file or a SQL dump becomes the cluster's SQL database, atomically. If the cluster has tables,\n"
         "this requires --existing replace, which drops all of them, or --add, which keeps them.\n\n");
-    printf(
-        "Without an option of this group, it imports all keys, and the function libraries of a dump.rdb:\n"
-        "      --keys                  all keys, with their expiry times\n"
-        "      --match PATTERN         the keys that match this pattern; may be repeated\n"
-        "      --database N            the keys of this database\n"
-        "      --functions             function libraries, and the scripts of SCRIPT LOAD\n"
-        "      --users                 users, except `default`\n"
-        "      --settings              cluster settings, except archive* and cluster-requirepass\n"
-        "      --topic PATTERN         topics, with their records and the offsets of groups; may be repeated\n"
-        "      --group PATTERN         the offsets of consumer groups, which must have no members; may be repeated\n"
-        "      --table PATTERN         SQL tables that are absent, and the missing rows of those that exist. Later\n"
-        "                              rows stay, and no trigger fires; may be repeated\n"
-        "      --tables                the whole SQL database, like a SQLite file; not with other options above\n\n"
-        "      --sql-database NAME     import SQL into this database instead of `default`. From a backup or an\n"
-        "                              archive, it takes the database of this name, as a whole unless --table is\n"
-        "                              given. The import of a whole database creates it if it is absent\n"
-        "      --add                   add the tables of a SQLite file or a dump, or those of --table, in one\n"
-        "                              transaction; fail if one of their names is in use\n"
-        "      --format FORMAT         csv, tsv or sql, if neither the name nor the content of the file shows it\n"
-        "      --topic-prefix TEXT     put TEXT before the name of each imported topic\n"
-        "      --table-prefix TEXT     import the rows of each table into a plain table with TEXT before its name\n"
-        "      --group-topic PATTERN   limit --group to the offsets in these topics; may be repeated\n"
-        "      --existing POLICY       for whatever exists: keep (default), replace (default for files of Redis and\n"
-        "                              for --group), or fail before anything is written\n"
-        "      --keep                  the same as --existing keep\n"
-        "      --tenant NAME           import into this tenant; from a backup or an archive, its own earlier data\n"
-        "      --dry-run               list what would change, and write nothing\n"
-        "      --restart               start over instead of resuming an interrupted import\n"
-        "      --tmp DIR               directory for the unpacked backup (default: next to it), the replay, or the\n"
-        "                              copy of a pipe, a compressed file, a dump or a SQLite file\n"
-        "      --single-file           import one file of an appendonlydir, although it lacks writes\n"
-        "      --quiet                 do not show progress\n"
-        "      --json                  print the result as JSON\n\n");
+    printf("Without an option of this group, it imports all keys, and the function libraries of a dump.rdb:\n"
+           "      --keys                  all keys, with their expiry times\n"
+           "      --match PATTERN         the keys that match this pattern; may be repeated\n"
+           "      --database N            the keys of this database\n"
+           "      --functions             function libraries, and the scripts of SCRIPT LOAD\n"
+           "      --users                 users, except `default` and those of tenants\n"
+           "      --settings              cluster settings, except archive* and cluster-requirepass\n"
+           "      --topic PATTERN         topics, with their records and the offsets of groups; may be repeated\n"
+           "      --group PATTERN         the offsets of consumer groups, which must have no members; may be repeated\n"
+           "      --table PATTERN         SQL tables that are absent, and the missing rows of those that exist. Later\n"
+           "                              rows stay, and no trigger fires; may be repeated\n"
+           "      --tables                the whole SQL database, like a SQLite file; not with other options above\n\n"
+           "      --sql-database NAME     import SQL into this database instead of `default`. From a backup or an\n"
+           "                              archive, it takes the database of this name, as a whole unless --table is\n"
+           "                              given. The import of a whole database creates it if it is absent\n"
+           "      --add                   add the tables of a SQLite file or a dump, or those of --table, in one\n"
+           "                              transaction; fail if one of their names is in use\n"
+           "      --format FORMAT         csv, tsv or sql, if neither the name nor the content of the file shows it\n"
+           "      --topic-prefix TEXT     put TEXT before the name of each imported topic\n"
+           "      --table-prefix TEXT     import the rows of each table into a plain table with TEXT before its name\n"
+           "      --group-topic PATTERN   limit --group to the offsets in these topics; may be repeated\n"
+           "      --existing POLICY       for whatever exists: keep (default), replace (default for --group), or fail\n"
+           "                              before anything is written (default for files of Redis)\n"
+           "      --keep                  the same as --existing keep\n"
+           "      --allow-loss            succeed without the incomplete end of an append-only file, locks, keys on\n"
+           "                              leases, dropped columns, or what a copy of Kafka cannot keep\n"
+           "      --tenant NAME           import into this tenant; from a backup or an archive, its own earlier data\n"
+           "      --dry-run               list what would change, and write nothing\n"
+           "      --restart               start over instead of resuming an interrupted import\n"
+           "      --tmp DIR               directory for the unpacked backup (default: next to it), the replay, or the\n"
+           "                              copy of a pipe, a compressed file, a dump or a SQLite file\n"
+           "      --single-file           import one file of an appendonlydir, although it lacks writes\n"
+           "      --quiet                 do not show progress\n"
+           "      --json                  print the result as JSON\n\n");
     printf("A CSV file is loaded in one transaction into the table that --table or the name of the file specifies,\n"
            "which is created if it does not exist. A row whose key exists is an error, unless --existing is keep or\n"
            "replace. With --existing fail, the table must not exist.\n%s\n",
            csv_import_options_help);
     import_live_print_help();
     printf("Options for an archive:\n%s%s%s\n"
-           "Locks, leases with their keys, and sessions are never imported. Module values and arrays are skipped.\n"
-           "Both are listed on stderr.\n\n"
+           "Locks, leases with their keys, sessions, module values and arrays are never imported.\n\n"
            "Exit status: 0 success; 1 something was not imported, or the source is damaged; 2 invalid usage; 3 no\n"
            "server reached; 4 the cluster became unreachable during the import.\n",
            hf_moment_options_help, hf_source_options_help, HF_REPLAY_MEMORY_HELP);
@@ -101,8 +101,9 @@ static const char *choose_policy(struct request *r)
 {
     static const char *const names[] = {[IMPORT_KEEP] = "keep", [IMPORT_REPLACE] = "replace", [IMPORT_FAIL] = "fail"};
 
-    r->plan.existing =
-        (r->kind == SOURCE_RDB || r->plan.group_patterns.len != 0) && !r->keeps ? IMPORT_REPLACE : IMPORT_KEEP;
+    r->plan.existing = IMPORT_KEEP;
+    if (!r->keeps && (r->kind == SOURCE_RDB || r->plan.group_patterns.len != 0))
+        r->plan.existing = r->kind == SOURCE_RDB ? IMPORT_FAIL : IMPORT_REPLACE;
     for (int i = 0; r->existing && i <= IMPORT_FAIL; i++) {
         if (hf_slice_is(hf_slice_str(r->existing), names[i])) {
             r->plan.existing = (enum import_existing)i;
@@ -178,7 +179,7 @@ static const char *complete_request(struct request *r)
          (p->has_keys || p->has_functions || p->has_users || p->has_settings || p->topic_patterns.len != 0)))
         return "SQL tables are imported as a whole and alone, without options that select keys or other objects";
     if (!p->has_keys && !p->has_functions && !needs_state && !p->has_tables) {
-        p->has_keys = true;
+        p->has_keys = p->lacks_selection = true;
         p->has_functions = r->kind == SOURCE_RDB;
     }
     r->from.is_quiet = r->replay.is_quiet = p->is_quiet;
@@ -233,12 +234,12 @@ static int load(struct import *im, const struct import_source *source)
 
     if (source->store && im->tool->sql_database && !import_find_database(im, source))
         return im->exit;
-    if (source->store && !import_load_position(im, source))
+    if ((source->store || (!source->tables && plan->existing == IMPORT_FAIL)) && !import_load_position(im, source))
         return im->exit;
     if (is_cluster && plan->has_keys && !hf_stored_is_sharded(source->store) && !compare_age(im, source->store))
         return im->exit;
-    if (is_cluster && !plan->is_quiet)
-        import_print_omissions(im, source);
+    if (is_cluster && !import_check_omissions(im, source))
+        return HF_TOOL_FAILED;
     if (plan->is_dry)
         (void)run_pass(im, source, IMPORT_LISTING);
     else if (plan->existing != IMPORT_FAIL || im->is_resumed || check_absence(im, source))
@@ -315,9 +316,11 @@ int import_open_source(struct import *im, struct request *r, struct import_sourc
 
     if (r->kind == SOURCE_RDB) {
         r->files.tmp = r->replay.tmp;
+        r->files.allows_loss = r->plan.allows_loss;
         if (!import_open_files(&r->files, r->from.archive, &r->operand.input))
             return HF_TOOL_FAILED;
         source->rdb = r->files.rdb;
+        source->checksum = r->files.checksum;
         return HF_TOOL_OK;
     }
     /* Unpacking and replaying take long, so a wrong address or password is reported first. */
@@ -463,6 +466,7 @@ int hf_tool_import(struct hf_tool *tool, int argc, char **argv)
         {"--exclude-group", .needs = "a pattern", .take = hf_import_take_pattern, .data = &r.live.excluded_groups},
         {"--existing", .needs = "keep, replace or fail", .text = &r.existing},
         {"--keep", .flag = &r.keeps},
+        {"--allow-loss", .flag = &p->allows_loss},
         {"--dry-run", .flag = &p->is_dry},
         {"--restart", .flag = &p->restarts},
         {"--single-file", .flag = &r.files.is_single},

@@ -24,7 +24,8 @@
 #define IMPORT_WHOLE_ITEMS_MAX 8192u
 #define IMPORT_WHOLE_BYTES_MAX (1u << 20)
 
-#define IMPORT_STOPPED "stopped; run the command again to continue"
+#define IMPORT_ALLOW_LOSS "--allow-loss accepts this"
+#define IMPORT_STOPPED    "stopped; run the command again to continue"
 
 /* A topic is closed while it is imported: this value admits no batch, and is unlikely to be a user's choice. */
 #define IMPORT_LIMIT_SETTING "max.message.bytes"
@@ -43,6 +44,7 @@ struct import_plan {
     const char *topic_prefix, *table_prefix;
     bool has_keys, has_functions, has_users, has_settings, has_tables;
     bool is_dry, is_quiet, restarts;
+    bool allows_loss, lacks_selection;
     const struct hf_import_copy *copy; /* or NULL */
     const char *tenant;                /* only its shard of the source is needed; or NULL */
     bool is_staged, may_lack_topics;   /* see tenant.h */
@@ -193,6 +195,7 @@ struct import_shard {
 /* An RDB file, a SQLite file, or the states of a backup or of a moment. */
 struct import_source {
     struct hf_slice rdb;         /* borrowed from import_files */
+    uint64_t checksum;           /* of the files of Redis */
     struct hf_pages_db *tables;  /* of a SQLite file, unless it is imported as a whole */
     struct import_shard *shards; /* those that the plan needs */
     uint32_t n_shards;
@@ -251,8 +254,8 @@ bool import_library(struct import *im, struct hf_reader *in);
 redisReply *import_decode(struct hf_slice flat);
 /* Runs a read command on the state. The caller frees the reply. */
 redisReply *import_read(struct hf_store *store, struct hf_slice *words, size_t n);
-/* Reports what the state has that is never imported, or was not requested. */
-void import_print_omissions(const struct import *im, const struct import_source *s);
+/* Reports what the state has that is never imported, or was not requested. Returns false if no option asks for that. */
+bool import_check_omissions(const struct import *im, const struct import_source *s);
 
 /* ---- table_add.c ----------------------------------------------------------------------------------------- */
 

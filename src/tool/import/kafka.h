@@ -120,6 +120,8 @@ bool kafka_is_noted(struct kafka_move *m, const char *format, ...) KAFKA_FORMAT(
 void kafka_warn(struct kafka_move *m, const char *format, ...) KAFKA_FORMAT(2);
 /* The same for a failure, which is counted. The topic, unless it is NULL, is named and skipped. Returns false. */
 bool kafka_fail(struct kafka_move *m, struct kafka_topic *t, const char *format, ...) KAFKA_FORMAT(3);
+/* For what the copy omits or changes. It is a failure, which keeps the topics closed, unless that is allowed. */
+bool kafka_lose(struct kafka_move *m, const char *format, ...) KAFKA_FORMAT(2);
 /* Marks the round as incomplete. Returns false. */
 bool kafka_postpone(struct kafka_move *m, const char *format, ...) KAFKA_FORMAT(2);
 /* A failure if the source has denied access, and otherwise a reason to postpone. `what` completes "cannot ". */

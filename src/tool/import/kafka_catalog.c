@@ -197,7 +197,7 @@ static void add_setting(struct kafka_topic *t, const char *name, const char *val
 
 static void assume_settings(struct kafka_move *m, struct kafka_topic *t)
 {
-    kafka_warn(m, "the source does not report the settings of topics, so the copies keep their records forever");
+    (void)kafka_lose(m, "the source does not report the settings of topics, so the copies keep their records forever");
     t->has_assumed_settings = true;
     add_setting(t, "cleanup.policy", "delete", false);
     add_setting(t, "retention.bytes", "-1", false);

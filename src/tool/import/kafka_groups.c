@@ -39,8 +39,10 @@ static void take_names_of_options(struct visit *v)
 {
     const struct hf_buf *patterns = &v->m->im.plan->group_patterns;
 
-    kafka_warn(v->m, "the source does not list its groups, so only those that --group names are copied, and running "
-                     "consumers are not detected");
+    if (patterns->len == 0)
+        (void)kafka_lose(v->m, "the source does not list its groups, so none is copied unless --group names it");
+    else
+        kafka_warn(v->m, "the source does not list its groups, so running consumers are not detected");
     for (struct hf_reader in = hf_reader(hf_buf_slice(patterns)); hf_reader_left(&in) != 0;)
         add_group(v, hf_read_slice(&in), RD_KAFKA_CONSUMER_GROUP_STATE_EMPTY);
 }
@@ -290,10 +292,11 @@ static void check_position(struct kafka_move *m, const struct kafka_group *g, co
                          " that the group has not read; let it read them at the source, or use --exclude-group",
                          g->name, o->topic->name, o->partition);
     else if (o->offset > p->source.end && !m->options->follows && *m->busy == 0)
-        kafka_warn(m,
-                   "group %s: its offset in topic %s, partition %" PRIu32 " is after the end of the copy, so it is set "
-                   "to that end",
-                   g->name, o->topic->name, o->partition);
+        (void)kafka_lose(m,
+                         "group %s: its offset in topic %s, partition %" PRIu32
+                         " is after the end of the copy, so it is set "
+                         "to that end",
+                         g->name, o->topic->name, o->partition);
 }
 
 static void copy_group(void *data, const struct kafka_group *g)

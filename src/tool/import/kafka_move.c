@@ -92,8 +92,8 @@ static int copy_once(struct kafka_move *m)
         return fail_closed(m, "the copy is incomplete");
     if (m->has_ended)
         return fail_if_ended(m);
-    if (*m->busy && !m->im.plan->is_quiet)
-        kafka_warn(m, "the source is in use (%s); later changes are not copied", m->busy);
+    if (*m->busy && !kafka_lose(m, "the source is in use (%s), and later changes are not copied", m->busy))
+        return fail_closed(m, "the copy is incomplete");
     m->lag = 0;
     if (kafka_open_topics(m))
         print_counts(m, "done");

@@ -91,6 +91,17 @@ bool kafka_fail(struct kafka_move *m, struct kafka_topic *t, const char *format,
     return false;
 }
 
+bool kafka_lose(struct kafka_move *m, const char *format, ...)
+{
+    char text[TEXT_BYTES];
+
+    FORMAT_TEXT(text, format);
+    if (!m->im.plan->allows_loss && !m->options->checks && !m->options->verifies)
+        return kafka_fail(m, NULL, "%s; " IMPORT_ALLOW_LOSS, text);
+    kafka_warn(m, "%s", text);
+    return true;
+}
+
 bool kafka_postpone(struct kafka_move *m, const char *format, ...)
 {
     if (*m->why == 0)

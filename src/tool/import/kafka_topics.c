@@ -287,10 +287,9 @@ static void copy_settings(struct kafka_move *m, struct kafka_topic *t, const red
         if (kafka_is_essential(s.name) || !must_set(m, t, description, &s))
             continue;
         error = import_call(&m->im, WORDS(W("HF.TOPIC"), W("ALTER"), W(t->name), W("SET"), s.name, s.value));
-        if (hf_tool_is_error(error, NULL)) {
+        if (hf_tool_is_error(error, NULL) &&
+            kafka_lose(m, "topic %s: the setting %.*s is not copied: %s", t->name, KAFKA_TEXT(s.name), error->str))
             (void)kafka_note(m, "refused %s %.*s=%.*s", t->name, KAFKA_TEXT(s.name), KAFKA_TEXT(s.value));
-            kafka_warn(m, "topic %s: the setting %.*s is not copied: %s", t->name, KAFKA_TEXT(s.name), error->str);
-        }
         freeReplyObject(error);
     }
 }

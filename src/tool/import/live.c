@@ -117,8 +117,9 @@ int import_live_run(struct hf_tool *tool, struct import_live *live, const struct
                     bool has_file_options)
 {
     bool has_patterns = plan->topic_patterns.len != 0 || plan->group_patterns.len != 0;
-    const char *error = is_kafka(operand) ? find_kafka_error(live, has_file_options)
-                                          : find_error(live, operand, has_file_options || has_patterns);
+    const char *error = is_kafka(operand)
+                            ? find_kafka_error(live, has_file_options)
+                            : find_error(live, operand, has_file_options || has_patterns || plan->allows_loss);
     struct hf_upstream source = {0};
     int code = HF_TOOL_USAGE;
 

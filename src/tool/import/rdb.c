@@ -2,6 +2,8 @@
  * the encoding that the file uses. See internal.h and files.h. */
 #include "import/files.h"
 
+#include "base/crashpoint.h"
+
 #include <inttypes.h>
 
 static void report_damage(const char *name, const char *what, size_t at)
@@ -78,6 +80,9 @@ bool import_rdb(struct import *im, const struct import_source *s)
         hf_input_release(s->rdb, (size_t)(file.in.p - s->rdb.ptr), &released);
     }
     is_ok = is_ok && import_flush_keys(im);
+    if (is_ok && im->pass == IMPORT_WRITING)
+        hf_crash_point("import-keys");
+    is_ok = is_ok && import_drop_position(im);
     if (is_ok)
         hf_tool_progress_step(&progress, s->rdb.len);
     hf_tool_progress_end(&progress);

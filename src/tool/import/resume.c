@@ -10,17 +10,22 @@
 #define SAVE_EVERY_MS   1000u
 #define LIVES_S         "86400"
 
+/* The import of such files starts again, and its key only shows that the existing keys may be its own. */
+static bool is_of_redis(const struct import_source *s)
+{
+    return !s->store || s->is_scratch;
+}
+
 static void choose_name(struct import *im, const struct import_source *s)
 {
-    const struct hf_store_meta *meta = hf_store_meta(s->store);
+    uint64_t id = is_of_redis(s) ? s->checksum : hf_store_meta(s->store)->applied_index;
     const struct import_plan *p = im->plan;
     struct hf_buf all = {0};
 
-    hf_buf_printf(&all, "%d %" PRIu64 " %" PRIu64 " %d %d %d %d %d %s ", IMPORT_COUNTS, meta->applied_index,
-                  p->database, (int)p->existing, p->has_keys, p->has_functions, p->has_users, p->has_settings,
-                  p->topic_prefix);
-    for (uint32_t i = 0; i < s->n_shards; i++)
-        hf_buf_put(&all, hf_store_meta(s->shards[i].store)->digest, sizeof meta->digest);
+    hf_buf_printf(&all, "%d %" PRIu64 " %" PRIu64 " %d %d %d %d %d %s ", IMPORT_COUNTS, id, p->database,
+                  (int)p->existing, p->has_keys, p->has_functions, p->has_users, p->has_settings, p->topic_prefix);
+    for (uint32_t i = 0; !is_of_redis(s) && i < s->n_shards; i++)
+        hf_buf_put(&all, hf_store_meta(s->shards[i].store)->digest, sizeof hf_store_meta(s->store)->digest);
     hf_buf_put_slice(&all, hf_buf_slice(&p->key_patterns));
     hf_buf_put_slice(&all, hf_buf_slice(&p->topic_patterns));
     hf_buf_put_slice(&all, hf_buf_slice(&p->table_patterns));
@@ -63,7 +68,9 @@ bool import_load_position(struct import *im, const struct import_source *s)
         im->saved_ms = hf_tool_now_ms() - SAVE_EVERY_MS;
         im->is_resumed = !im->plan->restarts && !im->plan->is_dry;
     }
-    if (im->is_resumed) {
+    if (im->is_resumed && is_of_redis(s)) {
+        hf_tool_error("resuming an interrupted import");
+    } else if (im->is_resumed) {
         im->position.stage = hf_read_u64(&in);
         im->position.cursor = hf_read_u64(&in);
         for (int i = 0; i < IMPORT_COUNTS; i++)

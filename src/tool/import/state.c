@@ -113,9 +113,15 @@ static bool take_key(struct import *im, struct hf_store *store, struct hf_slice 
         uint64_t database = im->database;
 
         im->database = key.record.database; /* for the message */
-        import_leave_out(im, IMPORT_KEYS, name, row.type == HF_TYPE_LOCK ? "it is a lock" : "it belongs to a lease");
+        if (im->plan->allows_loss)
+            import_leave_out(im, IMPORT_KEYS, name,
+                             row.type == HF_TYPE_LOCK ? "it is a lock" : "it belongs to a lease");
+        else
+            import_fail(im, IMPORT_KEYS, name,
+                        row.type == HF_TYPE_LOCK ? "it is a lock; " IMPORT_ALLOW_LOSS
+                                                 : "it belongs to a lease; " IMPORT_ALLOW_LOSS);
         im->database = database;
-        return true;
+        return im->exit == HF_TOOL_OK;
     }
     key.record.kind = hf_dump_kind(row.type);
     if (row.expires_at_ms != 0)

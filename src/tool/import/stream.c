@@ -1,6 +1,6 @@
 /* stream.c: imports a large stream in pieces: first its groups and metadata, as one RESTORE of an empty stream;
  * then its entries; then its original ids and entry count. Pending entries that do not fit into one command follow with
- * XCLAIM. Those must still exist in the stream, and their consumers count as seen now. See internal.h. */
+ * XCLAIM, and their consumers count as seen now. See internal.h. */
 #include "import/internal.h"
 
 #include "dump/dump.h"
@@ -21,6 +21,8 @@ struct stream {
     struct hf_slice name;
     struct hf_rdb_stream_writer *frame; /* the stream without entries, while it is written */
     bool has_memory;                    /* of producers */
+    bool has_entries;
+    struct hf_rdb_stream_id first;
     uint64_t n_pending, n_entries;
     struct hf_buf group;
     struct hf_rdb_stream_part facts;
@@ -58,9 +60,11 @@ static enum hf_rdb_result read_parts(const struct import_key *key, hf_rdb_stream
 
 /* ---- the frame ------------------------------------------------------------------------------------------- */
 
+/* XCLAIM would drop a pending entry whose entry is trimmed or deleted. */
 static bool comes_later(struct stream *s, const struct hf_rdb_stream_part *part)
 {
-    return part->what == HF_RDB_STREAM_PENDING && part->consumer != HF_RDB_STREAM_NOBODY &&
+    return part->what == HF_RDB_STREAM_PENDING && part->consumer != HF_RDB_STREAM_NOBODY && s->has_entries &&
+           hf_rdb_stream_id_cmp(part->id, s->first) >= 0 && hf_rdb_stream_id_cmp(part->id, s->facts.deleted) > 0 &&
            s->n_pending++ >= (s->im->applier ? PENDING_APPLIED_AT_ONCE : PENDING_AT_ONCE);
 }
 
@@ -69,6 +73,10 @@ static bool put_in_frame(void *data, const struct hf_rdb_stream_part *part)
     struct stream *s = data;
     struct hf_rdb_stream_part none = {.what = HF_RDB_STREAM_FACTS};
 
+    if (part->what == HF_RDB_STREAM_ENTRY && !s->has_entries) {
+        s->has_entries = true;
+        s->first = part->id;
+    }
     if (part->what == HF_RDB_STREAM_FACTS) {
         s->facts = *part;
         part = &none;

@@ -207,6 +207,9 @@ bool table_check_columns(struct table_import *t)
         if (added != NULL)
             return table_fail(t, "it lacks the column %s, which may have been renamed to %s; " OTHER_NAME, c->name,
                               added->name);
+        if (!t->im->plan->allows_loss)
+            return table_fail(t, "it no longer has the column %s, whose values would be omitted; " IMPORT_ALLOW_LOSS,
+                              c->name);
         table_note(t, "it no longer has the column %s, whose values are not imported", c->name);
     }
     return true;

@@ -131,6 +131,7 @@ static struct import_plan make_plan(const struct hf_import_tenant *t, const stru
                                 .has_tables =
                                     is_whole || ((s->has_tables || s->sql_database) && s->table_patterns.len == 0),
                                 .is_quiet = t->from.is_quiet,
+                                .allows_loss = t->allows_loss,
                                 .is_staged = true,
                                 .may_lack_topics = is_whole,
                                 .tenant = t->is_root ? NULL
@@ -236,14 +237,16 @@ static int copy_database(struct import *im, const struct import_source *s)
     return code;
 }
 
-static void report_named_databases(const struct import *im, const struct import_source *s)
+static bool check_named_databases(const struct import *im, const struct import_source *s)
 {
     uint64_t n = 0;
 
     for (uint32_t i = 0; i < s->n_shards; i++)
         n += hf_pages_totals(hf_store_pages(s->shards[i].store)).n_named;
-    if (n != 0 && !im->source_database)
-        hf_tool_error("the named SQL databases of the source are left out; --sql-database selects one");
+    return n == 0 || im->source_database || hf_store_entered(s->store) != 0 ||
+           hf_tool_fail(im->plan->allows_loss || !im->plan->may_lack_topics,
+                        "the named SQL databases of the source are left out; --sql-database selects one, "
+                        "and " IMPORT_ALLOW_LOSS);
 }
 
 static int fill(struct import *im, const struct request *r, const struct import_source *s)
@@ -253,10 +256,8 @@ static int fill(struct import *im, const struct request *r, const struct import_
 
     if (r->operand.database)
         return import_sqlite_file(im, r->operand.database, r->operand.input.name, r->replay.tmp);
-    if (s->store && r->plan.has_tables) {
-        report_named_databases(im, s);
-        code = copy_database(im, s);
-    }
+    if (s->store && r->plan.has_tables)
+        code = check_named_databases(im, s) ? copy_database(im, s) : HF_TOOL_FAILED;
     if (code != HF_TOOL_OK)
         return code;
     is_ok = s->store ? import_state(im, s) : import_rdb(im, s);

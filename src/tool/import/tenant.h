@@ -27,7 +27,7 @@ struct hf_import_tenant {
     struct hf_moment_options from;
     struct hf_replay_options replay;
     const char *other; /* the tenant in the source. Without it and is_root, the source must leave no doubt (R648) */
-    bool is_root;
+    bool is_root, allows_loss;
     struct hf_import_selection selection;
 
     /* Runs when the source is open and verified. It binds the tool to an empty realm, and returns the exit code. The

@@ -11,29 +11,32 @@
 
 static void print_help(void)
 {
-    printf("usage: holdfast tenant [options] COMMAND\n\n"
-           "Manages tenants. The users of a tenant see only its keys, scripts, SQL database, topics and groups.\n\n"
-           "  create NAME                 create a tenant and its user, and print the login; takes limits. With\n"
-           "                              --from, it is a copy of that tenant as it is now, or at --at\n"
-           "  limit NAME                  change the given limits\n"
-           "  list [PATTERN]              show the shard, load, size and limits of tenants, the busiest first\n"
-           "  export NAME --out FILE      write its data at one instant to FILE, which is an ordinary backup\n"
-           "  import NAME SOURCE          replace its data with an export, a backup, a moment of an archive, the\n"
-           "                              files of Redis, a SQLite file or a SQL dump\n"
-           "  restore NAME --at TIME      replace its data with what it had at a moment of the cluster's archive\n"
-           "  drop NAME                   delete its data and its users\n\n"
-           "import and restore create the tenant if it is absent. Otherwise its users and limits stay; its\n"
-           "connections, locks, leases and sessions end, and what it has written meanwhile is lost. The new data\n"
-           "appears at once or not at all, so an interrupted command can be run again.\n\n"
-           "      --password TEXT         the password of a tenant that create, import or restore creates (default:\n"
-           "                              a random one). Use -a for your own\n"
-           "      --from TENANT           the tenant to copy, or the one to import from a backup or an archive\n"
-           "      --from-root             import data that belongs to no tenant. This is the default if the source\n"
-           "                              has no tenants, or if you select a part and NAME has no data there\n"
-           "      --out FILE, --force     the export, which --key-file encrypts; replace FILE if it exists\n"
-           "      --yes                   drop, restore, or import over existing data without asking\n"
-           "      --tmp DIR               directory for a copy, an export, an unpacked backup or a replay\n"
-           "      --quiet                 do not show progress\n\n");
+    printf(
+        "usage: holdfast tenant [options] COMMAND\n\n"
+        "Manages tenants. The users of a tenant see only its keys, scripts, SQL database, topics and groups.\n\n"
+        "  create NAME                 create a tenant and its user, and print the login; takes limits. With\n"
+        "                              --from, it is a copy of that tenant as it is now, or at --at\n"
+        "  limit NAME                  change the given limits\n"
+        "  list [PATTERN]              show the shard, load, size and limits of tenants, the busiest first\n"
+        "  export NAME --out FILE      write its data at one instant to FILE, which is an ordinary backup\n"
+        "  import NAME SOURCE          replace its data with an export, a backup, a moment of an archive, the\n"
+        "                              files of Redis, a SQLite file or a SQL dump\n"
+        "  restore NAME --at TIME      replace its data with what it had at a moment of the cluster's archive\n"
+        "  drop NAME                   delete its data and its users\n\n"
+        "import and restore create the tenant if it is absent. Otherwise its users and limits stay; its\n"
+        "connections, locks, leases and sessions end, and what it has written meanwhile is lost. The new data\n"
+        "appears at once or not at all, so an interrupted command can be run again.\n\n"
+        "      --password TEXT         the password of a tenant that create, import or restore creates (default:\n"
+        "                              a random one). Use -a for your own\n"
+        "      --from TENANT           the tenant to copy, or the one to import from a backup or an archive\n"
+        "      --from-root             import data that belongs to no tenant. This is the default if the source\n"
+        "                              has no tenants, or if you select a part and NAME has no data there\n"
+        "      --out FILE, --force     the export, which --key-file encrypts; replace FILE if it exists\n"
+        "      --allow-loss            import without locks, keys on leases, named SQL databases, users whose names\n"
+        "                              are taken, or the incomplete end of an append-only file\n"
+        "      --yes                   drop, restore, or import over existing data without asking\n"
+        "      --tmp DIR               directory for a copy, an export, an unpacked backup or a replay\n"
+        "      --quiet                 do not show progress\n\n");
     printf("Limits; 0 removes a size, a rate or the limit on connections:\n"
            "      --max-bytes SIZE        keys, tables and topics together, such as 100mb\n"
            "      --eviction POLICY       a value of maxmemory-policy, for its own keys (noeviction)\n"
@@ -101,8 +104,20 @@ static int run_export(struct tenant_call *c)
 /* ---- the command line ------------------------------------------------------------------------------------ */
 
 /* Groups of options. */
-enum { LIMIT = 1, FROM = 2, MOMENT = 4, ARCHIVE = 8, KEY = 16, TMP = 32, PART = 64, OUT = 128, FORCE = 256, YES = 512 };
-#define STORED (MOMENT | ARCHIVE | KEY | TMP)
+enum {
+    LIMIT = 1,
+    FROM = 2,
+    MOMENT = 4,
+    ARCHIVE = 8,
+    KEY = 16,
+    TMP = 32,
+    PART = 64,
+    OUT = 128,
+    FORCE = 256,
+    YES = 512,
+    LOSS = 1024
+};
+#define STORED (MOMENT | ARCHIVE | KEY | TMP | LOSS)
 
 static unsigned given_groups(const struct tenant_call *c)
 {
@@ -113,7 +128,7 @@ static unsigned given_groups(const struct tenant_call *c)
     return LIMIT * (tenant_count_limits(&c->limits) != 0) | FROM * (t->other != NULL) | MOMENT * hf_moment_is_given(o) |
            ARCHIVE * has_archive | KEY * (o->key_file != NULL) | TMP * (t->replay.tmp != NULL) |
            PART * (t->is_root || hf_import_is_selective(&t->selection)) | OUT * (c->out != NULL) |
-           FORCE * c->replaces_file | YES * c->is_confirmed;
+           FORCE * c->replaces_file | YES * c->is_confirmed | LOSS * t->allows_loss;
 }
 
 static int run_create(struct tenant_call *c)
@@ -213,6 +228,7 @@ int hf_tool_tenant(struct hf_tool *tool, int argc, char **argv)
         {"--from-root", .flag = &c.import.is_root},
         {"--out", .needs = "a file", .text = &c.out},
         {"--force", .flag = &c.replaces_file},
+        {"--allow-loss", .flag = &c.import.allows_loss},
         {"--yes", .flag = &c.is_confirmed},
         {"--tmp", .text = &c.import.replay.tmp},
         {"--quiet", .flag = &c.import.from.is_quiet},

@@ -56,6 +56,9 @@ int tenant_restore_other_users(const struct tenant_call *c)
         if (!is_taken)
             code = set_user(c->tool, name, rules, NULL);
         hf_tool_print_quoted(&quoted, (const char *)name.ptr, name.len);
+        if (is_taken && !c->import.allows_loss)
+            code = hf_tool_fail(HF_TOOL_FAILED, "another user has the name %.*s now; --allow-loss leaves it out",
+                                (int)quoted.len, (const char *)quoted.data);
         if (code == HF_TOOL_OK)
             hf_tool_error(is_taken ? "warning: the user %.*s is left out, because another user has that name now"
                                    : "the user %.*s returns without a password; set one with ACL SETUSER",
