@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""The SQLite extension reports no write before its commit, and keeps a driver in step after a failure (R723, R875).
-tests/clients has the same with real drivers."""
+"""The SQLite extension reports no write before its commit, and keeps a driver in step after a failure (R723, R875,
+R876). tests/clients has the same with real drivers."""
 import signal
 
 import tenants
@@ -196,7 +196,7 @@ def test_returning_keeps_the_callbacks_of_the_program(s, db):
 
 
 @scene
-def test_r875_a_blob_is_written_only_in_a_transaction(s, db):
+def test_r876_a_blob_is_written_only_in_a_transaction(s, db):
     """Python ignores the result of sqlite3_blob_close."""
     s.write("UPDATE t SET pad = zeroblob(1)")
     patch = "with db1.blobopen('t', 'pad', 1) as blob: blob.write(b'x')"

@@ -284,7 +284,7 @@ class History:
         self.change(client, "execute", sql or self.pick_write())
 
     def patch(self, client):
-        if client.in_transaction:  # R875
+        if client.in_transaction:  # R876
             self.change(client, "patch", self.rng.randrange(300), self.rng.random())
 
     def control(self, client):

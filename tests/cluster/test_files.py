@@ -8,7 +8,8 @@ import subprocess
 import time
 
 from commands_dump import content, seal
-from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, Conn, ReplyError, at, need_crash_points, run_tests, tool, wait_for
+from harness import (CLEAN, HOLDFAST, PATIENCE, Cluster, Conn, ReplyError, at, need_crash_points, run_tests, tool,
+                     wait_for)
 from sources import Source, Writes, available
 
 LATER = 4000000000000

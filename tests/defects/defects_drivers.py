@@ -13,6 +13,11 @@ defect("row-precedes-the-commit", "R875", "a statement with RETURNING commits in
         "    if (!$row-precedes-the-commit && f->stage == WRITE_OPEN &&"),
        case=TESTS + "test_r875_the_first_row_follows_the_commit")
 
+defect("blob-commits-alone", "R876", "a blob may be written outside a transaction",
+       (LIBRARY + "returning.c", "if (level == SQLITE_LOCK_SHARED || (api",
+        "if ($blob-commits-alone || level == SQLITE_LOCK_SHARED || (api"),
+       case=TESTS + "test_r876_a_blob_is_written_only_in_a_transaction")
+
 defect("rollback-fails-after-a-failed-commit", "R723", "ROLLBACK fails after SQLite has rolled back by itself",
        (LIBRARY + "drivers.c", "if (rolls_back && host",
         "if (!$rollback-fails-after-a-failed-commit && rolls_back && host"),

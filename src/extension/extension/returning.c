@@ -53,7 +53,7 @@ static size_t counter_of(const sqlite3_api_routines *api)
     static _Thread_local const sqlite3_api_routines *known;
     static _Thread_local size_t counter;
 
-    if (known != api || counter == 0)
+    if (counter == 0 || known != api)
         counter = api->progress_handler != NULL && api->trace_v2 != NULL ? find_counter(api) : 0;
     known = api;
     return counter;
