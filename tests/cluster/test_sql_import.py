@@ -133,7 +133,8 @@ def check_spreadsheets(u):
     texts = "01234,12345678901234567890,+4930123,1E5,100.200.100.200,0.1234567890123456789"
     assert u.load(f"a,b,c,d,e,f,g,h\n{texts},-9223372036854775808,1e-05\n")[1] == ",".join(
         f"'{value}'" for value in texts.split(",")) + ",-9223372036854775808,1.0e-05"
-    assert u.load(gzip.compress(b"a\n") + gzip.compress(b"1\n") + b"2\n")[1:] == ["1"] and "are ignored" in u.output
+    members = gzip.compress(b"a\n") + gzip.compress(b"1\n")
+    assert u.load(members + bytes(9))[1:] == ["1"] and "followed by other data" in u.refused(members + b"2\n")
     assert u.load("a\n1\n2\nn/a\n")[0] == "a TEXT" and 'line 4: "n/a"' in u.output
     assert u.load("a\n$1\n2 kg\n")[0] == "a TEXT" and 'line 2: "$1"' in u.output
 

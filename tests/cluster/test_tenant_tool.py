@@ -272,6 +272,16 @@ def test_an_export_has_all_of_one_tenant_and_nothing_else():
         assert records(twin, "orders")[-1][0] == 1
         assert not glob.glob(f"{node.dir}/copy-*.db-*")
 
+        lease = conn.call("HF.LEASE", "GRANT", 600000)
+        conn.call("HF.LOCK", "held", "LEASE", lease, "OWNER", "me")
+        assert conn.call("HF.LEASE", "ATTACH", lease, "count", "hash") == 2
+        run(node, "export", "acme", "--out", path, "--force")
+        succeed("backup", "verify", path)
+        assert succeed("sql", path, "SELECT count(*) FROM keys WHERE key IN ('held', 'count', 'hash')") == "3\n"
+        fails("--allow-loss", node, "import", "third", path)
+        run(node, "import", "third", path, "--allow-loss")
+        assert inside(node, "third").call("EXISTS", "held", "count", "hash") == 0
+
 
 def test_copies_under_load_have_one_instant():
     with Cluster(1, extra=["--commit-interval", "10"]) as c, concurrent.futures.ThreadPoolExecutor() as pool:

@@ -10,6 +10,7 @@
 #include "script/script.h"
 #include "store/items.h"
 #include "store/long.h"
+#include "store/realm_grants.h"
 #include "store/realm_pages.h"
 #include "topic/place.h"
 #include "topic/realm.h"
@@ -57,7 +58,9 @@ static void copy_collection(struct key *k)
         (void)hf_store_items_visit(x->from, k->name, 0, UINT64_MAX, copy_item, k);
     else
         hf_store_items_walk(x->from, k->name, k->n_omitted, UINT64_MAX, false, copy_item, k);
-    if (k->n_items != 0 && k->row.expires_at_ms != 0)
+    if (k->n_items != 0 && k->row.lease != 0)
+        hf_store_attach(x->to, k->name, k->row.version, k->row.lease);
+    else if (k->n_items != 0 && k->row.expires_at_ms != 0)
         hf_store_touch(x->to, k->name, k->row.version, k->row.expires_at_ms);
 }
 
@@ -72,6 +75,17 @@ static void copy_string(struct key *k, const struct hf_string *string)
                               hf_store_read_string(x->from, string, at, hf_min_u64(string->len - at, PIECE_BYTES)));
 }
 
+/* Returns the id of the copy, which belongs to the root. */
+static uint64_t copy_lease(struct hf_extraction *x, uint64_t id)
+{
+    struct hf_lease lease;
+
+    if (hf_store_lease_get(x->from, hf_store_grant_id(x->from, id), &lease) && hf_store_lease_put(x->to, &lease))
+        return lease.id;
+    hf_store_fail(x->to, HF_E_LIMIT, "the leases of the tenant do not fit into an export");
+    return 0;
+}
+
 /* Adds a tail whose first batch is omitted to `tails`. */
 static void copy_key(struct hf_extraction *x, struct hf_slice name, struct hf_buf *tails)
 {
@@ -84,9 +98,11 @@ static void copy_key(struct hf_extraction *x, struct hf_slice name, struct hf_bu
     k.n_omitted = hf_store_selected(x->from) == HF_DATABASE_BROKER && hf_remains_are_in_tail(x->from, name);
     if (k.n_omitted != 0)
         hf_buf_put_slice(tails, name);
-    if (!hf_store_find_string(x->from, name, &k.row, &string) || k.row.type == HF_TYPE_LOCK || k.row.lease != 0)
+    if (!hf_store_find_string(x->from, name, &k.row, &string))
         return;
-    if (k.row.type == HF_TYPE_STRING)
+    if (k.row.lease != 0)
+        k.row.lease = copy_lease(x, k.row.lease);
+    if (k.row.type == HF_TYPE_STRING || k.row.type == HF_TYPE_LOCK)
         copy_string(&k, &string);
     else
         copy_collection(&k);

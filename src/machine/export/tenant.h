@@ -1,5 +1,5 @@
 /* tenant.h: the export of a tenant. It is an ordinary state whose root has the tenant's keys, scripts, topics, groups
- * and SQL database. Locks, keys with a lease, leases, sessions and users are omitted. */
+ * and SQL database. Leases without keys, sessions and users are omitted. */
 #ifndef HF_EXPORT_TENANT_H
 #define HF_EXPORT_TENANT_H
 

@@ -214,8 +214,7 @@ static bool report_damage(const struct copy *c, const char *format, const char *
     return hf_tool_fail(false, "the %s data of %s is %s; nothing was imported", format, c->in->name, fault);
 }
 
-/* A file may have several members. As in gzip, other bytes after them are ignored, with a warning
- * unless they are padding. */
+/* A file may have several members. Padding may follow them. */
 static bool copy_gzip(struct copy *c, int fd, size_t n)
 {
     z_stream z = {.next_in = c->source, .avail_in = (uInt)n};
@@ -238,7 +237,7 @@ static bool copy_gzip(struct copy *c, int fd, size_t n)
         is_ok = put(c, c->plain, COPY_BYTES - z.avail_out);
     }
     if (is_ok && rc == Z_STREAM_END && z.avail_in != 0 && *z.next_in != 0)
-        hf_tool_error("the bytes after the gzip data of %s are ignored", c->in->name);
+        is_ok = report_damage(c, "gzip", "followed by other data");
     (void)inflateEnd(&z);
     return is_ok && (rc == Z_STREAM_END || report_damage(c, "gzip", rc == Z_BUF_ERROR ? "truncated" : "damaged"));
 }
