@@ -29,10 +29,10 @@ def go_back(c, prepare):
     return run
 
 
-def backup(c):
+def backup(c, *options):
     """The tool is that of the node's release."""
     node, path = c.nodes[0], os.path.join(tempfile.mkdtemp(dir=c.dir), "backup.zst")
-    words = [node.binary[:-1], "backup", *at(node), "--out", path]
+    words = [node.binary[:-1], "backup", *at(node), "--out", path, *options]
     subprocess.run(words + in_tenant.options_of_tool(words), check=True, capture_output=True, env=CLEAN)
     return go_back(c, lambda _: ("restore", path))
 

@@ -104,7 +104,7 @@ def test_backup_has_the_records():
         except ReplyError as e:
             assert "RECORDS" in str(e)
         path, result = back_up(c)
-        assert result["records"] == "local" and result["record_bytes"] == sum(map(len, expected.values())), result
+        assert result["records"] == "all" and result["record_bytes"] == sum(map(len, expected.values())), result
         assert tool("backup", "verify", path)[0] == 0
         assert tool("sql", path, "SELECT count(*) FROM keys")[:2] == (0, "0\n")
         db = sqlite3.connect(unpack(path))
@@ -180,10 +180,13 @@ def test_backup_of_a_tiered_topic():
         tiers.create_tiered(c, "local.retention.bytes", 16000)
         tiers.produce(node, 0, 32)
         wait_for("the files to go", lambda: tiers.files_of(node) == {4})
-        path, result = back_up(c)
+        path, result = back_up(c, "--records", "local")
         assert result["remote_segments"] == 3, result
         local = shutil.move(path, path + ".local")
-        path, result = back_up(c, "--records", "all")
+        code, output, errors = tool("backup", "verify", local)
+        assert (code, output) == (1, "") and "it only names 3 segments in the tier" in errors, errors
+        assert "is a sound partial backup" in tool("backup", "verify", local, "--partial")[1]
+        path, result = back_up(c)
         assert result["remote_segments"] == 0 and tool("backup", "verify", path)[0] == 0, result
         node.stop()
 

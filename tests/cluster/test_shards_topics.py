@@ -4,7 +4,7 @@ import functools
 import os
 import tempfile
 
-from harness import SUITE, at, run_tests, wait_for
+from harness import SUITE, at, run_tests, tool, wait_for
 from replies import as_map, error_of
 from shards import Machines, Sharded
 from tiers import QUICK, files_of, key_options, keys, objects_in, status, value
@@ -89,7 +89,11 @@ def test_a_restored_cluster_deletes_objects_only_after_adoption():
     live = split_cluster()
     path, c = os.path.join(live.dir, "sharded"), Machines(1, processes=2, extra=live.extra)
     machine = c.machines[0]
-    succeed("backup", "--out", path, *at(live.nodes[0]))
+    succeed("backup", "--out", path + ".all", *at(live.nodes[0]))
+    assert "is sound" in succeed("backup", "verify", path + ".all")
+    succeed("backup", "--records", "local", "--out", path, *at(live.nodes[0]))
+    assert "it only names" in tool("backup", "verify", path)[2]
+    assert "without the records in the tier" in succeed("backup", "verify", path, "--partial")
     succeed("restore", path, "--dir", machine.dir, "--name", "a", "--peer-address", f"127.0.0.1:{machine.peer_port}")
     with c:
         c.settle_shards(2)

@@ -72,7 +72,7 @@ def test_a_restored_cluster_deletes_other_objects_only_after_adoption():
         produce(live, 0, 24)
         wait_states(live, "remote", "remote", "uploaded")
         theirs = objects_in(tier)
-        assert tool("backup", *at(live), "--out", f"{c.dir}/backup")[0] == 0
+        assert tool("backup", *at(live), "--records", "local", "--out", f"{c.dir}/backup")[0] == 0
         assert tool("restore", f"{c.dir}/backup", "--dir", restored.dir, "--peer-address",
                     f"127.0.0.1:{restored.peer_port}")[0] == 0
         restored.is_alone = True

@@ -90,7 +90,7 @@ def test_a_rotation_keeps_the_old_key_until_its_objects_are_deleted():
         restart(node, *new)
         assert "lacks the key" in error_of(node, "HF.FETCH", "t", 0, 0)
         check(node, 16, 24)
-        code, _, errors = tool("backup", *at(node), "--records", "all", "--out", f"{store.scratch}/backup")
+        code, _, errors = tool("backup", *at(node), "--out", f"{store.scratch}/backup")
         assert code == 1 and "lacks the key" in errors, errors
         code, said, _ = tool("status", *at(node))
         assert code == 1 and f"cannot use the tier: objects of the tier need the key {old_id}" in said, said
@@ -168,8 +168,8 @@ def test_backups_and_archives_restore_encrypted_objects():
         produce(node, 0, 16)
         wait_remote(node, 2)
         uses, both, complete = needed(node), joined(new, old), f"{store.scratch}/complete"
-        succeed("backup", *at(node), "--records", "all", "--out", complete)
-        assert "2 segments of topics are only in the tier" in restores.backup(c)()
+        succeed("backup", *at(node), "--out", complete)
+        assert "2 segments of topics are only in the tier" in restores.backup(c, "--records", "local")()
         check(node, 0, 16)
         assert needed(node) == uses
 

@@ -40,10 +40,11 @@ static void print_help(void)
            "      --node HOST:PORT        back up this node; default: a follower, or the leader if none is\n"
            "                              available\n"
            "      --partial               omit the shards that are unreachable, and mark the backup as partial if\n"
-           "                              there are any. With verify: accept such a backup\n"
-           "      --records WHICH         records of topics to include: local, those on the node's disk (default);\n"
-           "                              all, also those that are only in the tier; or none, so that restored\n"
-           "                              partitions have only their newest records\n"
+           "                              there are any. With verify: accept such a backup, or one that only names\n"
+           "                              the records in the tier\n"
+           "      --records WHICH         records of topics to include: all (default); local, which only names those\n"
+           "                              in the tier; or none, so that restored partitions have only their newest\n"
+           "                              records\n"
            "      --stale                 do not require a leader: back up the most up-to-date node, or that of\n"
            "                              --node. Writes that it has not received are missing\n"
            "      --tmp DIR               where this tool verifies a copy and removes the deleted data, if the\n"
@@ -314,7 +315,7 @@ int hf_backup_check(const char *path, const char *database, const struct hf_back
     return rc;
 }
 
-static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, bool is_quiet)
+static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, bool is_quiet, bool may_be_partial)
 {
     const char *slash = strrchr(path, '/');
     struct hf_backup_info info;
@@ -332,6 +333,10 @@ static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, b
     if (rc == 0) {
         rc = hf_backup_check(path, database, &info, is_quiet, why, sizeof why);
         hf_tool_remove_database(database);
+    }
+    if (rc == 0 && info.n_remote != 0 && !may_be_partial) {
+        snprintf(why, sizeof why, HF_BACKUP_LACKS_TIER, path, info.n_remote);
+        rc = HF_E_NOENT;
     }
     if (rc != 0) {
         n = strlen(why);
@@ -362,11 +367,11 @@ static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, b
     } else {
         hf_tool_format_bytes(bytes, sizeof bytes, info.bytes);
         hf_buf_printf(&out,
-                      "%s is sound.\n  made        %s by holdfast %s, from node %" PRIu64 " of cluster %s\n"
+                      "%s is %s.\n  made        %s by holdfast %s, from node %" PRIu64 " of cluster %s\n"
                       "  state       index %" PRIu64 ", term %" PRIu64 ", feature level %" PRIu64 "\n"
                       "  digest      %s\n  database    %s",
-                      path, info.created_at, info.version, info.node_id, info.cluster_id, info.index, info.term,
-                      info.level, info.digest, bytes);
+                      path, info.n_remote != 0 ? "a sound partial backup" : "sound", info.created_at, info.version,
+                      info.node_id, info.cluster_id, info.index, info.term, info.level, info.digest, bytes);
         put_records(&out, "\n  records     ", &info);
         hf_buf_printf(&out, "%s%s\n", *info.key_id ? "\n  encrypted   with key " : "", info.key_id);
     }
@@ -380,7 +385,7 @@ static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, b
 int hf_tool_backup(struct hf_tool *tool, int argc, char **argv)
 {
     struct plan plan = {0};
-    const char *words[2] = {0}, *records = "local", *key_file = NULL;
+    const char *words[2] = {0}, *records = "all", *key_file = NULL;
     uint64_t level = LEVEL_DEFAULT;
     const struct hf_option options[] = {
         {"--out", .text = &plan.save.path},
@@ -404,8 +409,9 @@ int hf_tool_backup(struct hf_tool *tool, int argc, char **argv)
         return HF_TOOL_FAILED;
     plan.save.tmp = hf_backup_tmp(plan.save.tmp);
     if (words[1] && strcmp(words[0], "verify") == 0 && !plan.save.path && !plan.node)
-        return hf_backup_set_is_one(words[1]) ? hf_backup_set_verify(tool, words[1], &plan.save)
-                                              : run_verify(tool, words[1], plan.save.tmp, plan.save.is_quiet);
+        return hf_backup_set_is_one(words[1])
+                   ? hf_backup_set_verify(tool, words[1], &plan.save)
+                   : run_verify(tool, words[1], plan.save.tmp, plan.save.is_quiet, plan.save.may_be_partial);
     if (words[0] || !plan.save.path) {
         fprintf(stderr, "usage: holdfast backup --out FILE | holdfast backup verify FILE (see --help)\n");
         return HF_TOOL_USAGE;

@@ -248,6 +248,7 @@ int hf_backup_set_verify(const struct hf_tool *tool, const char *dir, const stru
     struct hf_buf out = {0};
     char list[HF_SET_LIST_BYTES];
     bool is_sound = read_manifest(dir, &set);
+    uint64_t n_remote = 0;
 
     if (is_sound && set.missing != 0 && !options->may_be_partial)
         is_sound = refuse_partial(&set, "--partial verifies the shards that it has");
@@ -256,7 +257,10 @@ int hf_backup_set_verify(const struct hf_tool *tool, const char *dir, const stru
         is_sound = hf_backup_set_lacks(&set, shard) ||
                    hf_backup_set_unpack(&set, shard, database, NULL, &info, options->is_quiet);
         hf_tool_remove_database(database);
+        n_remote += hf_backup_set_lacks(&set, shard) ? 0 : info.n_remote;
     }
+    if (is_sound && n_remote != 0 && !options->may_be_partial)
+        is_sound = hf_tool_fail(false, HF_BACKUP_LACKS_TIER, dir, n_remote);
     if (tool->style == HF_TOOL_JSON) {
         hf_buf_printf(&out, "{");
         hf_json_member(&out, "directory", dir, HF_JSON_TOOL);
@@ -264,11 +268,15 @@ int hf_backup_set_verify(const struct hf_tool *tool, const char *dir, const stru
         hf_buf_printf(&out, ",\"sound\":%s,\"shards\":%" PRIu32 "}\n", is_sound ? "true" : "false", set.n_shards);
     } else if (is_sound) {
         hf_buf_printf(&out,
-                      "%s is %s%s.\n  made        %s by holdfast %s, from cluster %s\n  shards      %" PRIu32
+                      "%s is %s%s%s.\n  made        %s by holdfast %s, from cluster %s\n  shards      %" PRIu32
                       ", at one restore point\n",
-                      dir, set.missing != 0 ? "a sound partial backup, without shard " : "sound",
-                      hf_backup_set_list_missing(&set, ',', list), info.created_at, info.version, info.cluster_id,
-                      set.n_shards - (uint32_t)__builtin_popcountll(set.missing));
+                      dir,
+                      set.missing != 0 ? "a sound partial backup, without shard "
+                      : n_remote != 0  ? "a sound partial backup"
+                                       : "sound",
+                      hf_backup_set_list_missing(&set, ',', list),
+                      n_remote != 0 ? ", without the records in the tier" : "", info.created_at, info.version,
+                      info.cluster_id, set.n_shards - (uint32_t)__builtin_popcountll(set.missing));
     }
     if (out.len != 0)
         fwrite(out.data, 1, out.len, stdout);

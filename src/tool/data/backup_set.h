@@ -61,6 +61,10 @@ bool hf_backup_set_admit(struct hf_backup_set *set, uint32_t shard, const char *
 
 /* The subcommands return the exit code. */
 
+#define HF_BACKUP_LACKS_TIER                                                                                           \
+    "%s is incomplete: it only names %" PRIu64 " segments in the tier, whose objects may have been deleted since. "    \
+    "Take a backup without --records local; --partial verifies the rest of this one"
+
 int hf_backup_set_verify(const struct hf_tool *tool, const char *dir, const struct hf_backup_target *options);
 
 /* backup_shards.c. Both need a connection. */
