@@ -21,6 +21,7 @@ x-node: &node
 x-settings: &settings
   HOLDFAST_PEERS: 1=node1:17379,2=node2:17379,3=node3:17379
   HOLDFAST_CLUSTER_ID: compose
+  HOLDFAST_GUARD_FILE: /var/tmp/holdfast.guard # containers that restart on empty volumes form no new cluster
   HOLDFAST_REQUIREPASS: ${HOLDFAST_REQUIREPASS:?set it to the password that clients will use}
   HOLDFAST_PEER_SECRET: compose-cluster-${HOLDFAST_REQUIREPASS} # applications on this network reach the peer ports too
   HOLDFAST_SQL_LISTEN: 0.0.0.0:8080

@@ -109,6 +109,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: NODE_NAME
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - {name: HOLDFAST_GUARD_FILE, value: /guard/guard} # a restart on an empty volume forms no new cluster
             - name: HOLDFAST_PASSWORD # for the tool
               valueFrom: {secretKeyRef: {name: "holdfast", key: password}}
             - name: HOLDFAST_PEER_SECRET
@@ -146,6 +147,9 @@ spec:
               memory: 1Gi
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: guard, mountPath: /guard}
+      volumes:
+        - {name: guard, emptyDir: {}}
   volumeClaimTemplates: # Kubernetes keeps these volumes when the pods or the StatefulSet are deleted
     - metadata:
         name: data

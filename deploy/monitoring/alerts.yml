@@ -56,7 +56,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The cluster of {{ $labels.instance }} was recovered elsewhere
-          description: Two copies may accept writes. Stop one of them, see docs/operate/second-site.md.
+          description: This copy refuses reads and writes, and keeps its data. See docs/operate/second-site.md.
       - alert: HoldfastWritesStopped
         expr: holdfast_raft_writes_stopped == 1
         labels: {severity: critical}

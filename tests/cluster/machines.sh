@@ -22,7 +22,8 @@ for word; do
         ;;
     esac
     case $word in start | restart)
-        install -d -o holdfast -g holdfast -m 700 /var/lib/holdfast
+        install -d -o holdfast -g holdfast -m 700 /var/lib/holdfast /var/lib/holdfast-guard
+        export HOLDFAST_GUARD_FILE=/var/lib/holdfast-guard/guard
         install -o holdfast -g holdfast -m 400 /etc/holdfast.conf /var/lib/credentials
         setsid setpriv --reuid holdfast --regid holdfast --clear-groups holdfastd --config /var/lib/credentials \
             --dir /var/lib/holdfast >>/var/lib/log 2>&1 </dev/null &

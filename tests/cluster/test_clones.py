@@ -147,5 +147,48 @@ def test_a_member_whose_directory_was_deleted_is_repaired_at_its_start():
         assert node.start().wait_ready().call("GET", "k") == b"1"
 
 
+def test_a_single_node_does_not_start_where_its_directory_was():
+    with Cluster(1) as c:
+        node, moved = c.node(1), f"{c.dir}/moved"
+        node.call("SET", "k", 1)
+        wait_at_rest(node)
+        os.rename(node.dir, moved)
+        assert node.wait_end() == 70
+        code, said = node.run()
+        assert code == 78 and f"delete {node.dir}.guard" in said, said
+        shutil.rmtree(node.dir)
+        os.rename(moved, node.dir)
+        assert node.start().wait_ready().call("GET", "k") == b"1" and not os.path.exists(f"{node.dir}.guard")
+
+        os.mkdir(f"{node.dir}.guard.tmp")  # the guard cannot be written, so no supervisor may restart the node
+        os.rename(node.dir, moved)
+        assert node.wait_end() == 78
+        code, said = node.run("--guard-file", f"{c.dir}/missing/guard")
+        assert code == 78 and "guard-file must be in an existing directory" in said, said
+
+
+def test_founders_without_their_volumes_form_no_cluster():
+    with Cluster(3) as c:
+        guarded, guard = c.node(1), f"{c.dir}/guard"
+        c.leader().call("SET", "k", 1)
+        guarded.stop()
+        guarded.extra += ["--guard-file", guard]
+        guarded.start().wait_ready()
+        for node in c.nodes:
+            node.kill()
+            os.rename(node.dir, node.dir + ".volume")
+        for node in c.nodes:
+            node.start()
+        wait_for("the remedy", lambda: f"delete {guard}" in guarded.info()["raft_problem"])
+        for node in c.nodes[1:]:
+            wait_for("the refusal", lambda: "node 1 has had data" in node.info()["raft_problem"])
+            assert node.info()["raft_last_index"] == "0" and not node.is_ready()
+        guarded.stop()
+        os.remove(guard)
+        guarded.start()
+        assert c.leader().call("GET", "k") is None
+        wait_for("the guard of the new cluster", lambda: os.path.exists(guard))
+
+
 if __name__ == "__main__":
     run_tests([v for k, v in sorted(globals().items()) if k.startswith("test_")])

@@ -59,7 +59,8 @@ class Host(Shell):
     @staticmethod
     def inside(name, service):
         """Begins a command in the container, which has only its own variables. Compose expands them like a shell."""
-        return f"${name} env -i PATH=\"$PATH\" " + " ".join(f'{k}="{v}"' for k, v in service["environment"].items())
+        variables = " ".join(f'{k}="{v}"' for k, v in service["environment"].items())
+        return f"${name} env -i PATH=\"$PATH\" " + variables.replace("/var/tmp/", f"$PWD/{name}-")
 
     def wait_until_ready(self, http, redis):
         wait_for("/readyz", lambda: self.run(f"curl -so /dev/null -w %{{http_code}} 127.0.0.1:{http}/readyz") == "200",

@@ -69,7 +69,7 @@ class Drill(Sites):
         lines = self.follow("holdfast rebalance --lost").splitlines()
         for comment, command in zip(lines[::2], lines[1::2]):
             machine = self.machine(comment[2:].split(",")[0])
-            assert machine.dir in command and "--supersede" in command, command
+            assert machine.dir in command, command
             machine.stop()
             code, output, errors = tool(*shlex.split(command)[1:])
             assert code == 0, output + errors

@@ -87,7 +87,7 @@ def lose_under_load(shards, processes=None):
         wait_for("two seconds of writes", lambda: acked and acked[-1] - acked[0] > 2)
         lose(c.east)
         writer.join()
-        code, commands, errors = ask(c, "--supersede")
+        code, commands, errors = ask(c)
         assert code == 0 and sorted(commands) == ["west1", "west2", "west3"], errors
         assert ("different moments" in errors) == (shards > 1)
         for machine in reversed(c.west):

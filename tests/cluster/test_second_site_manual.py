@@ -72,8 +72,8 @@ def from_the_loss_to_the_way_back(shards):
         for host in EAST.values():
             you.on(host, "ip link set eth0 up")
         for host in EAST.values():
-            wait_for("the old site to stop",
-                     lambda: you.attempt(host, "holdfast cli PING >/dev/null 2>&1; echo $?") == "3")
+            wait_for("the old site to refuse clients",
+                     lambda: "recovered elsewhere" in you.attempt(host, "holdfast cli --timeout 500 GET k 2>&1; true"))
         for host in EAST.values():
             you.on(host, "systemctl stop holdfast")
         replace, move = page("The way back")

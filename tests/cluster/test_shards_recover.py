@@ -180,8 +180,8 @@ def test_two_of_three_machines_are_lost():
 
         # The lost members of shard 1 are a majority of their incarnation.
         returned = [node.start() for node in lost if node.name.endswith("-1")]
-        wait_for("the former members to elect a leader", lambda: returned[0].call("SET", keys[1], "former"))
-        assert is_refused(returned[0], "ACL", "SETUSER", "former")
+        wait_for("the report", lambda: all(node.counter("raft_recovered_elsewhere") for node in returned))
+        assert is_refused(returned[0], "SET", keys[1], "former") and is_refused(returned[0], "ACL", "SETUSER", "former")
         assert survivors[0].call("GET", keys[1]) == b"kept"
         for node in returned:
             node.kill()

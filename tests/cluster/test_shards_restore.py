@@ -136,6 +136,8 @@ def test_several_shards_return_at_new_and_former_addresses():
         assert served(new[1], "GET", "a") == b"old"
         c.settle_shards(3)
         child.start().wait_log("another incarnation of shard 2")
+        wait_for("the report", lambda: child.counter("raft_recovered_elsewhere") == 1)
+        assert "recovered elsewhere" in error_of(child, "SET", "a", "former")
         child.kill()
 
         lose(*new)

@@ -18,7 +18,8 @@ defect("clone-starts-again", "R918", "a clone that was stopped starts while the 
        case="cluster/clones test_a_clone_of_the_leader_stops_and_the_members_warn")
 
 defect("deleted-files-go-unnoticed", "R920", "a node continues to write to files that were deleted",
-       ("src/server/server/vanished.c", "if (!v->is_complete)", "if (!v->is_complete && !$deleted-files-go-unnoticed)"),
+       ("src/server/server/vanished.c", "if (!v->is_complete) {",
+        "if (!v->is_complete && !$deleted-files-go-unnoticed) {"),
        case="cluster/clones test_a_node_stops_when_its_files_vanish")
 
 defect("later-learner-stays", "R922", "a learner that never connects stays if its node has a lower id",

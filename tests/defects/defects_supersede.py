@@ -2,21 +2,21 @@
 from defects import defect
 
 SUPERSEDE = "src/raft/members/supersede.c"
-REPORTS = "cluster/supersede test_the_old_site_reports_a_recovery_and_stops_only_if_superseded"
+REFUSES = "cluster/supersede test_the_old_site_refuses_clients_and_keeps_its_data"
 
-defect("any-recovery-supersedes", "R960", "a recovery without --supersede stops the old site",
-       ("src/raft/datadir/ancestors.c", "at < list.len && supersedes;",
-        "at < list.len && (supersedes || $any-recovery-supersedes);"),
-       case=REPORTS)
+defect("former-voters-serve", "R961", "former voters that know of a recovery execute commands",
+       ("src/shard/dispatch/start.c", "&& concerns_data(req->command))",
+        "&& concerns_data(req->command) && !$former-voters-serve)"),
+       case=REFUSES)
 
-defect("superseded-node-starts-again", "R961", "a superseded node starts while the recovered cluster is unreachable",
-       (SUPERSEDE, "succession.ancestors, c->identity.incarnation) != HF_SUPERSEDED)",
-        "succession.ancestors, c->identity.incarnation) != HF_SUPERSEDED ||\n        $superseded-node-starts-again)"),
-       case=REPORTS)
+defect("resume-admits-later-recoveries", "R961", "a resumed cluster ignores the next recovery",
+       ("src/raft/consensus/stop.c", 'if (strstr(why, "superseded: by ") == why)',
+        'if (strstr(why, "superseded: by ") == why && !$resume-admits-later-recoveries)'),
+       case="cluster/supersede test_one_command_resumes_until_the_next_recovery")
 
-defect("ancestors-are-not-passed-on", "R962", "members ignore each other's lists of ancestors",
-       (SUPERSEDE, "    if (is_news)\n", "    if (is_news && !$ancestors-are-not-passed-on)\n"),
-       case="cluster/supersede test_a_stopped_node_tells_those_that_are_cut_off")
+defect("ancestors-are-not-passed-on", "R962", "members do not store each other's lists of ancestors",
+       (SUPERSEDE, "    if (!is_news)\n", "    if (!is_news || $ancestors-are-not-passed-on)\n"),
+       case="cluster/supersede test_the_mark_outlasts_the_recovered_node_and_another_recovery")
 
 defect("unreadable-ancestors-are-ignored", "R968", "a damaged list of ancestors counts as empty",
        ("src/raft/datadir/ancestors.c", "return rc == HF_E_NOENT ? 0",

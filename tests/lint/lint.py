@@ -83,7 +83,7 @@ LAYERS = {
         "propose": "consensus command entry apply resp trace",
         "proxy": "command entry peer resp",
         "dispatch": "acl command common propose proxy consensus apply resp entry trace integrity pipeline script sql",
-        "mesh": "acl apply command consensus dispatch entry peer placement proxy resp",
+        "mesh": "acl apply command consensus dispatch entry members peer placement proxy resp",
         "route": "acl batch command common coord dispatch group mesh script sql tenant topic",
         "distributor": "apply command common dispatch mesh topic transaction",
         "operate": "mesh acl command common apply consensus members propose dispatch snapshot records store resp entry "

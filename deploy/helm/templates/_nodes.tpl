@@ -117,6 +117,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: NODE_NAME
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - {name: HOLDFAST_GUARD_FILE, value: /guard/guard} # a restart on an empty volume forms no new cluster
             {{- include "holdfast.toolEnv" $ | nindent 12 }}
             {{- include "holdfast.serverEnv" $ | nindent 12 }}
           ports:
@@ -143,12 +144,13 @@ spec:
             {{- toYaml ($values.resources | default dict) | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: guard, mountPath: /guard}
             {{- if $values.zones.enabled }}
             - {name: zone, mountPath: /zone, readOnly: true}
             {{- end }}
             {{- with include "holdfast.mounts" $ }}{{ trim . | nindent 12 }}{{ end }}
-      {{- if or $values.zones.enabled (include "holdfast.volumes" $) }}
       volumes:
+        - {name: guard, emptyDir: {}}
         {{- with include "holdfast.volumes" $ }}{{ trim . | nindent 8 }}{{ end }}
         {{- if $values.zones.enabled }}
         - {name: zone, emptyDir: {}}
@@ -158,7 +160,6 @@ spec:
               - serviceAccountToken: {path: token}
               - configMap: {name: kube-root-ca.crt}
         {{- end }}
-      {{- end }}
   volumeClaimTemplates: # Kubernetes keeps these volumes when the pods or the StatefulSet are deleted
     - metadata:
         name: data

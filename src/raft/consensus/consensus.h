@@ -41,6 +41,7 @@ struct hf_consensus_config {
     char machine[HF_NODE_NAME_BYTES]; /* of this node; "" = not set, so a new node joins a single shard at once */
     const char *join;                 /* "host:port,...": peer addresses of members to join through; "" = do not join */
     const char *peer_address;       /* how other nodes reach this one; "" = as in the member list, or listen_address */
+    const char *no_forming;         /* why this node must not form a new cluster, or NULL; borrowed until close */
     bool join_as_learner;           /* remain a learner after joining */
     const char *replaces;           /* name or id of the member that this node replaces when it joins; "" = none */
     struct hf_peer_secrets secrets; /* borrowed until the start has returned, like encryption */
@@ -132,6 +133,14 @@ void hf_consensus_set_certificate(struct hf_consensus *c, struct hf_tls_context 
 /* Appends one COMMAND entry. On success it takes the reference and sets *index and *term. HF_E_NOT_LEADER and
  * HF_E_AGAIN (the leader is transferring leadership, or is throttled) both mean that nothing happened. */
 HF_MUST_CHECK int hf_consensus_submit(struct hf_consensus *c, struct hf_log_entry *e, uint64_t *index, uint64_t *term);
+
+/* Whether a recovery has replaced this incarnation. The owner must then refuse the reads and writes of clients. */
+bool hf_consensus_is_superseded(const struct hf_consensus *c);
+/* Begins the refusal of a node of a replaced incarnation. It has the first 8 bytes of the new one. Release 0.6.0
+ * sends only the first word, and exits when it receives it. */
+#define HF_REFUSAL_SUPERSEDED "superseded: by %016" PRIx64 ": "
+/* Takes an authenticated refusal, and returns whether it reports a recovery. */
+bool hf_consensus_hears_of_recovery(struct hf_consensus *c, uint64_t from, const char *why);
 
 /* The member that has applied entries which this log lacks, or 0. While there is one, the owner must refuse the writes
  * of clients. */

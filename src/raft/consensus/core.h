@@ -484,6 +484,11 @@ const char *hf_consensus_member_name(const struct raft_server *s, char buf[HF_ME
 
 /* ---- stop.c ---- */
 
+#define HF_SUPERSEDED_TEXT                                                                                             \
+    "this cluster was recovered elsewhere, so this copy refuses reads and writes. Back it up and run holdfast repair " \
+    "on its nodes, or stop the recovered cluster and run holdfast member accept-loss --all "                           \
+    "(docs/operate/second-site.md)"
+
 /* On the leader: lets writes resume. Returns false if they were not stopped. `reply` is for the operator. */
 bool hf_consensus_lift_stop(struct hf_consensus *c, char *reply, size_t size);
 

@@ -113,7 +113,7 @@ void hf_consensus_status(const struct hf_consensus *c, struct hf_consensus_statu
     out->has_lease = hf_consensus_has_lease(c);
     hf_format_hex(out->cluster_id, c->identity.cluster_id, sizeof c->identity.cluster_id);
     hf_format_hex(out->incarnation, c->identity.incarnation, sizeof c->identity.incarnation);
-    memcpy(out->problem, c->problem, sizeof out->problem);
+    snprintf(out->problem, sizeof out->problem, "%s", hf_consensus_is_superseded(c) ? HF_SUPERSEDED_TEXT : c->problem);
     hf_consensus_describe_pace(c, out->pace, sizeof out->pace);
     out->conflict_index = c->conflict.applied_index;
     hf_consensus_describe_stop(c, out->stopped_by, out->stop, sizeof out->stop);

@@ -3,11 +3,14 @@
  * Each further write would be lost if the operator chooses that member's log. The leader verifies the report against
  * its lineage. The stop is not a log entry, because earlier releases could not apply one. Instead all members store the
  * verified reports and send them to each other once a second. A lifted report is kept, because its member repeats it.
- */
+ *
+ * The report of a recovery is kept in the same way, and stops reads too (R961). No log has its entry, whose term is 0.
+ * The hash identifies the recovered incarnation, so that lifting the report does not admit a later recovery. */
 #include "consensus/internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define FILE_NAME "write-stop"
 
@@ -20,7 +23,7 @@ static enum hf_verdict check(const struct hf_consensus *c, struct hf_position en
 uint64_t hf_consensus_stopped_by(const struct hf_consensus *c)
 {
     for (const struct hf_stop *s = c->stops.items; s < c->stops.items + c->stops.n; s++)
-        if (!s->is_lifted && check(c, s->entry) != HF_ENTRY_PRESENT)
+        if (!s->is_lifted && s->entry.term != 0 && check(c, s->entry) != HF_ENTRY_PRESENT)
             return s->member;
     return 0;
 }
@@ -91,7 +94,8 @@ static bool merge(struct hf_consensus *c, const struct hf_stop *stop)
     struct hf_stop *lifted = NULL;
 
     for (struct hf_stop *s = c->stops.items; s < c->stops.items + c->stops.n; s++) {
-        if (s->member == stop->member && memcmp(&s->entry, &stop->entry, sizeof s->entry) == 0) {
+        if ((s->member == stop->member || s->entry.term == 0) &&
+            memcmp(&s->entry, &stop->entry, sizeof s->entry) == 0) {
             bool is_news = (stop->is_lifted && !s->is_lifted) || (stop->needs_fence && !s->needs_fence);
 
             s->is_lifted |= is_news;
@@ -153,9 +157,30 @@ void hf_consensus_on_conflict(struct hf_consensus *c, uint64_t from, struct hf_s
     publish(c);
 }
 
+bool hf_consensus_is_superseded(const struct hf_consensus *c)
+{
+    for (uint32_t i = 0; i < c->stops.n; i++)
+        if (!c->stops.items[i].is_lifted && c->stops.items[i].entry.term == 0)
+            return true;
+    return false;
+}
+
+bool hf_consensus_hears_of_recovery(struct hf_consensus *c, uint64_t from, const char *why)
+{
+    struct hf_stop stop = {.member = from, .entry.index = UINT64_MAX};
+
+    if (strstr(why, "superseded: ") != why && strstr(why, "recovered elsewhere: ") != why) /* also as in 0.6.0 */
+        return false;
+    if (strstr(why, "superseded: by ") == why)
+        stop.entry.hash = strtoull(why + strlen("superseded: by "), NULL, 16);
+    if (merge(c, &stop))
+        publish(c);
+    return true;
+}
+
 bool hf_consensus_lift_stop(struct hf_consensus *c, char *reply, size_t size)
 {
-    uint64_t member = hf_consensus_stopped_by(c);
+    uint64_t member = hf_consensus_is_superseded(c) ? c->config.node_id : hf_consensus_stopped_by(c);
 
     snprintf(reply, size, "%s",
              member == 0 ? "ERR writes are not stopped in this shard"

@@ -27,35 +27,30 @@ int hf_ancestors_load(struct hf_fs *fs, const char *dir, const struct hf_identit
     return rc == HF_E_NOENT ? 0 : rc == HF_E_CORRUPT ? HF_E_FOREIGN : rc;
 }
 
-enum hf_ancestry hf_ancestors_find(const struct hf_buf *list, const uint8_t incarnation[16])
+bool hf_ancestors_have(const struct hf_buf *list, const uint8_t incarnation[16])
 {
-    enum hf_ancestry found = HF_UNRELATED;
-
-    for (size_t at = 8; at < list->len && found != HF_SUPERSEDED; at += HF_ANCESTOR_BYTES)
+    for (size_t at = 8; at < list->len; at += HF_ANCESTOR_BYTES)
         if (memcmp(list->data + at, incarnation, 16) == 0)
-            found = list->data[at + 16] ? HF_SUPERSEDED : HF_RECOVERED;
-    return found;
+            return true;
+    return false;
 }
 
-bool hf_ancestors_add(struct hf_buf *list, const uint8_t incarnation[16], bool is_superseded)
+bool hf_ancestors_add(struct hf_buf *list, const uint8_t incarnation[16])
 {
-    if (hf_ancestors_find(list, incarnation) >= (is_superseded ? HF_SUPERSEDED : HF_RECOVERED))
+    if (hf_ancestors_have(list, incarnation))
         return false;
     hf_buf_put(list, incarnation, 16);
-    hf_buf_put_u8(list, is_superseded);
+    hf_buf_put_u8(list, 1);
     return true;
 }
 
-int hf_ancestors_descend(struct hf_fs *fs, const char *dir, const struct hf_identity *id, bool supersedes, char *why,
-                         size_t why_size)
+int hf_ancestors_descend(struct hf_fs *fs, const char *dir, const struct hf_identity *id, char *why, size_t why_size)
 {
     char *path = hf_asprintf("%s/" HF_ANCESTORS_NAME, dir);
     struct hf_buf list = {0};
     int rc = hf_ancestors_load(fs, dir, id, &list, why, why_size);
 
-    (void)hf_ancestors_add(&list, id->incarnation, false);
-    for (size_t at = 8; at < list.len && supersedes; at += HF_ANCESTOR_BYTES)
-        list.data[at + 16] = 1;
+    (void)hf_ancestors_add(&list, id->incarnation);
     if (rc == 0 && (rc = hf_fs_write_small(fs, path, list.data, list.len)) != 0)
         snprintf(why, why_size, "cannot write %s: %s", path, hf_strerror(rc));
     hf_buf_free(&list);

@@ -1,5 +1,5 @@
 /* ancestors.h: DIR/ancestors lists the incarnations from which a recovery has descended. An entry has the incarnation,
- * and a byte that is 1 if it is superseded: its nodes must stop. The file begins with the store id, so it outlasts
+ * and a byte that only release 0.6.0 reads: 1 = its nodes must stop. The file begins with the store id, so it outlasts
  * further recoveries, but not a repair. Earlier releases ignore it. */
 #ifndef HF_DATADIR_ANCESTORS_H
 #define HF_DATADIR_ANCESTORS_H
@@ -10,17 +10,15 @@
 #define HF_ANCESTORS_BYTES_MAX (64u << 10)
 #define HF_ANCESTOR_BYTES      17u
 
-enum hf_ancestry { HF_UNRELATED, HF_RECOVERED, HF_SUPERSEDED };
-
 /* Fills the empty `list` in the form of the file. It has no entries if the file is missing or void. An unreadable
  * file is an error, because it may supersede a node (R968), but never HF_E_CORRUPT, which starts a repair. Blocks. */
 HF_MUST_CHECK int hf_ancestors_load(struct hf_fs *fs, const char *dir, const struct hf_identity *id,
                                     struct hf_buf *list, char *why, size_t why_size);
-enum hf_ancestry hf_ancestors_find(const struct hf_buf *list, const uint8_t incarnation[16]);
-/* Returns whether the list has changed. A superseded entry remains so. */
-bool hf_ancestors_add(struct hf_buf *list, const uint8_t incarnation[16], bool is_superseded);
-/* Durably adds the incarnation that a recovery is about to replace. `supersedes` applies to all entries. */
-HF_MUST_CHECK int hf_ancestors_descend(struct hf_fs *fs, const char *dir, const struct hf_identity *id, bool supersedes,
-                                       char *why, size_t why_size);
+bool hf_ancestors_have(const struct hf_buf *list, const uint8_t incarnation[16]);
+/* Returns whether the list has changed. */
+bool hf_ancestors_add(struct hf_buf *list, const uint8_t incarnation[16]);
+/* Durably adds the incarnation that a recovery is about to replace. */
+HF_MUST_CHECK int hf_ancestors_descend(struct hf_fs *fs, const char *dir, const struct hf_identity *id, char *why,
+                                       size_t why_size);
 
 #endif

@@ -531,7 +531,7 @@ static int recover(struct hf_env *env, const struct hf_offline_loop *loop, struc
     struct hf_offline_start start = {0};
     struct hf_prng prng;
     /* First, because a repeated run no longer finds the old incarnation in the identity. */
-    int rc = hf_ancestors_descend(env->fs, f->dir, &id, advance != NULL && advance->supersedes, why, why_size);
+    int rc = hf_ancestors_descend(env->fs, f->dir, &id, why, why_size);
 
     if (rc != 0)
         return rc;
@@ -605,6 +605,17 @@ int hf_offline_recover(struct hf_env *env, const struct hf_offline_loop *loop, c
 
 /* ---- rejoin --------------------------------------------------------------------------------------- */
 
+static bool is_learner(const struct hf_offline_found *f, uint64_t id)
+{
+    /* Without the journal, the configuration is the marker's, which may precede the node's promotion. */
+    for (unsigned i = 0; f->identity_rc == 0 && f->journal_rc == 0 && f->has_configuration && i < f->configuration.n;
+         i++) {
+        if (f->configuration.servers[i].id == id)
+            return f->configuration.servers[i].role != HF_CONFIGURATION_VOTER;
+    }
+    return false;
+}
+
 /* Whether the node asks for promotion after it rejoins. A node that was deliberately a learner remains one. */
 static bool wants_vote(const struct hf_offline_found *f)
 {
@@ -612,13 +623,7 @@ static bool wants_vote(const struct hf_offline_found *f)
         return true; /* its role in the remaining configuration is meaningless */
     if (f->identity_rc == 0 && (f->identity.is_joining || f->identity.wants_vote))
         return f->identity.wants_vote;
-    /* Without the journal, the configuration is the marker's, which may precede the node's promotion. */
-    for (unsigned i = 0; f->identity_rc == 0 && f->journal_rc == 0 && f->has_configuration && i < f->configuration.n;
-         i++) {
-        if (f->configuration.servers[i].id == f->identity.node_id)
-            return f->configuration.servers[i].role == HF_CONFIGURATION_VOTER;
-    }
-    return true;
+    return !is_learner(f, f->identity.node_id);
 }
 
 /* Sets the member to replace: a replacement that is still pending, or else the node's old id. A node without an id uses
@@ -816,7 +821,7 @@ int hf_offline_rejoin_after(struct hf_env *env, const char *dir, const char *nam
         rc = plan_rejoin(&f, name, join, seed, &next, why, why_size);
     if (rc == 0 && f.identity_rc == 0)
         rc = hf_ancestors_load(fs, dir, &f.identity, &ancestors, why, why_size);
-    if (hf_ancestors_find(&ancestors, f.identity.incarnation) == HF_SUPERSEDED)
+    if (hf_ancestors_have(&ancestors, f.identity.incarnation) || is_learner(&f, f.recovered_by))
         next.wants_vote = false; /* the votes stay at the site that has recovered */
     hf_buf_free(&ancestors);
     if (rc == 0 && prepare != NULL)

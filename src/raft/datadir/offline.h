@@ -110,7 +110,6 @@ struct hf_offline_advance {
     /* Called with the directory locked, before anything changes. An error ends the recovery. May be NULL. */
     int (*prepare)(void *data, const struct hf_offline_summary *summary, bool dry_run, char *why, size_t why_size);
     uint64_t discarded_index; /* `run` omits the entries from this one on; 0 = none */
-    bool supersedes;          /* the nodes of all earlier incarnations must stop (ancestors.h) */
 };
 
 /* An incarnation ends with the first bytes of its parent, so that the names in an archive show their descent. */

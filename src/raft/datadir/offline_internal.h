@@ -24,6 +24,7 @@ struct hf_offline_found {
     struct hf_configuration configuration; /* points into `bytes` */
     bool has_conflict, is_write_stopped;   /* see struct hf_offline_summary */
     uint64_t conflict_index;
+    uint64_t recovered_by;  /* the member that has reported a recovery; 0 = none */
     bool has_configuration; /* it exists and decodes */
 };
 

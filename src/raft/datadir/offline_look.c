@@ -59,8 +59,13 @@ static void find_conflict(struct hf_fs *fs, struct hf_offline_found *f)
     f->conflict_index = content.len >= 8 ? hf_load_u64(content.data) : 0;
     content.len = 0;
     (void)read_side(fs, f, "write-stop", &content);
-    for (size_t end = STOP_BYTES; end <= content.len; end += STOP_BYTES)
-        f->is_write_stopped |= content.data[end - 1] == 0;
+    for (size_t at = 0; at + STOP_BYTES <= content.len; at += STOP_BYTES) {
+        bool is_active = content.data[at + STOP_BYTES - 1] == 0, has_term = hf_load_u64(content.data + at + 16) != 0;
+
+        f->is_write_stopped |= is_active && has_term;
+        if (is_active && !has_term)
+            f->recovered_by = hf_load_u64(content.data + at);
+    }
     hf_buf_free(&content);
 }
 

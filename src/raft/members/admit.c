@@ -17,7 +17,8 @@
 /* The prefix of the refusal of a former member: "removed INDEX: ...", with the index of a configuration without it. */
 #define REFUSAL_REMOVED "removed "
 /* Its suffix in a cluster with a map, which that member may not have received. */
-#define REFUSAL_IDLE ", and becomes idle"
+#define REFUSAL_NO_FORMING "no new cluster: "
+#define REFUSAL_IDLE       ", and becomes idle"
 
 /* Decides on a hello on the JOIN channel, where the dialer is not a member yet. */
 static bool judge_join(struct hf_consensus *c, const struct hf_hello *theirs, bool is_dialed, char *why,
@@ -116,6 +117,7 @@ bool hf_members_has_removed(const struct hf_consensus *c, uint64_t id)
 static bool judge_hello(void *data, const struct hf_hello *theirs, bool is_dialed, char *why, size_t why_size)
 {
     struct hf_consensus *c = data;
+    char prefix[HF_REFUSAL_PREFIX_BYTES];
     struct hf_other *o;
 
     if (theirs->channel == HF_CHANNEL_JOIN)
@@ -129,12 +131,17 @@ static bool judge_hello(void *data, const struct hf_hello *theirs, bool is_diale
         memcmp(theirs->incarnation, c->identity.incarnation, sizeof theirs->incarnation) != 0) {
         if (hf_members_has_map(c))
             snprintf(why, why_size, "%snode %" PRIu64 " belongs to another shard, or another incarnation of this one",
-                     hf_members_refusal_prefix(c, theirs), theirs->node_id);
+                     hf_members_refusal_prefix(c, theirs, prefix), theirs->node_id);
         else
             snprintf(why, why_size,
                      "%snode %" PRIu64 " belongs to another incarnation of this cluster: wipe the one that was not "
                      "recovered: holdfast repair --dir ITS-DIR --from-peers --join HOST:PORT",
-                     hf_members_refusal_prefix(c, theirs), theirs->node_id);
+                     hf_members_refusal_prefix(c, theirs, prefix), theirs->node_id);
+        return false;
+    }
+    if (c->config.no_forming && !c->identity.is_formed && !c->identity.is_joining && !theirs->is_formed) {
+        /* The others would form the cluster as soon as they have this link. */
+        snprintf(why, why_size, REFUSAL_NO_FORMING "node %" PRIu64 " has had data", c->config.node_id);
         return false;
     }
     if (!o)
@@ -194,9 +201,11 @@ static void on_refused(void *data, uint64_t node_id, const char *why)
 
     if (is_news(hf_consensus_other(c, node_id), hf_consensus_now(c), why))
         HF_LOG_WARN("consensus", "a member refuses this node", "member=%" PRIu64 " reason=\"%s\"", node_id, why);
-    if (c->is_closing || c->has_failed || hf_members_hears_of_recovery(c, node_id, why))
+    if (c->is_closing || c->has_failed ||
+        (hf_consensus_was_member(c) && hf_consensus_other(c, node_id) &&
+         hf_consensus_hears_of_recovery(c, node_id, why)))
         return;
-    if (strncmp(why, HF_PEER_PROBE_REFUSAL, sizeof HF_PEER_PROBE_REFUSAL - 1) == 0) /* no repair would help */
+    if (strstr(why, HF_PEER_PROBE_REFUSAL) == why || strstr(why, REFUSAL_NO_FORMING) == why) /* no repair would help */
         return;
     if (node_id != 0 && strncmp(why, HF_PEER_CLONE_REFUSAL, sizeof HF_PEER_CLONE_REFUSAL - 1) == 0) {
         hf_members_stop_clone(c);
@@ -288,12 +297,12 @@ static void on_message(void *data, struct hf_link *link, uint8_t type, struct hf
 {
     struct hf_consensus *c = data;
 
-    if (c->is_closing || c->has_failed || c->membership->succession.stop_ms != 0) /* it joins no majority */
+    if (c->is_closing || c->has_failed)
         return;
     if (hf_link_channel(link) == HF_CHANNEL_JOIN)
         hf_members_on_join_message(c, link, type, payload);
     else if (hf_link_channel(link) == HF_CHANNEL_RAFT && type == HF_MSG_ANCESTORS)
-        hf_members_on_ancestors(c, hf_link_node_id(link), payload);
+        hf_members_on_ancestors(c, payload);
     else
         hf_consensus_receive(c, link, type, payload);
 }

@@ -84,7 +84,9 @@ static bool misses_a_member(struct hf_consensus *c)
 
         if (hf_peers_link(c->peers, o->id, HF_CHANNEL_RAFT))
             continue;
-        if (!c->membership->is_shut_out) /* the refusal is the more useful message */
+        if (c->config.no_forming && !c->membership->is_shut_out)
+            snprintf(c->problem, sizeof c->problem, "%s", c->config.no_forming);
+        else if (!c->membership->is_shut_out) /* the refusal is the more useful message */
             snprintf(c->problem, sizeof c->problem,
                      "waiting for member %" PRIu64 " at %.60s%s%s%s: to form the cluster, all listed members must be "
                      "reachable once",

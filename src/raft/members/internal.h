@@ -27,8 +27,6 @@ struct hf_disowner {
 /* See supersede.c. */
 struct hf_succession {
     struct hf_buf ancestors; /* datadir/ancestors.h; empty if the identity is unreadable */
-    uint64_t told_by;        /* the member that has last reported a recovery; 0 = none */
-    uint64_t stop_ms;        /* when this superseded node exits; 0 = it is not superseded */
     struct hf_gauge *gauge;
 };
 
@@ -328,15 +326,14 @@ void hf_members_stop_clone(struct hf_consensus *c);
 HF_MUST_CHECK int hf_members_check_clone(struct hf_consensus *c, char *why, size_t why_size);
 
 /* supersede.c */
-/* Returns HF_E_FOREIGN and `why` if this node is superseded. */
 HF_MUST_CHECK int hf_members_open_ancestors(struct hf_consensus *c, char *why, size_t why_size);
 /* What the refusal of a node of another incarnation begins with. */
-const char *hf_members_refusal_prefix(const struct hf_consensus *c, const struct hf_hello *theirs);
+#define HF_REFUSAL_PREFIX_BYTES 40u
+const char *hf_members_refusal_prefix(const struct hf_consensus *c, const struct hf_hello *theirs,
+                                      char out[HF_REFUSAL_PREFIX_BYTES]);
 void hf_members_send_ancestors(const struct hf_consensus *c, struct hf_link *link); /* `link` may be NULL */
-void hf_members_on_ancestors(struct hf_consensus *c, uint64_t from, struct hf_slice payload);
-/* For an authenticated refusal, and for each tick. Both return whether this node is superseded. */
-bool hf_members_hears_of_recovery(struct hf_consensus *c, uint64_t from, const char *why);
-bool hf_members_check_succession(struct hf_consensus *c);
+void hf_members_on_ancestors(struct hf_consensus *c, struct hf_slice payload);
+void hf_members_check_succession(struct hf_consensus *c); /* for each tick */
 
 /* duplicate.c */
 void hf_members_on_disowned(void *data, const struct hf_hello *theirs, bool was_formed);

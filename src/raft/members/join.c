@@ -403,7 +403,7 @@ static const char *machine_of_joiner(const struct hf_consensus *c, const struct 
     const char *machine = hf_members_machine_of(c, req->node);
 
     if (*machine || !*c->config.machine ||
-        (strcmp(req->other, HF_SURVIVOR_MARK) != 0 && !(hf_members_was_recovered(c) && hf_members_has_map(c))))
+        (strcmp(req->other, HF_SURVIVOR_MARK) != 0 && !(hf_members_last_ancestor(c) != 0 && hf_members_has_map(c))))
         return machine;
     hf_guess_machine(req->node, buf, HF_NODE_NAME_BYTES);
     return buf;

@@ -36,8 +36,7 @@ static void on_step(struct hf_consensus *c)
 
 static void on_tick(struct hf_consensus *c)
 {
-    if (hf_members_check_succession(c))
-        return;
+    hf_members_check_succession(c);
     hf_members_look_for_members(c);
     hf_members_operate_progress(c);
     hf_members_check_spares(c);
@@ -130,7 +129,7 @@ int hf_members_open(struct hf_env *env, const struct hf_consensus_config *config
     c->membership->level_next = c->level;
     c->membership->succession.gauge =
         hf_stats_gauge(stats, "raft_recovered_elsewhere", NULL,
-                       "1 if a former member reports that it has recovered this cluster, which now exists twice.");
+                       "1 if this node refuses reads and writes, because its cluster was recovered elsewhere.");
     hf_members_operate_init(c);
     hf_members_spares_init(c);
     rc = read_list(c, config->members, why, why_size);

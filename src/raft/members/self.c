@@ -134,6 +134,11 @@ int hf_members_open_identity(struct hf_consensus *c, char *why, size_t why_size)
         snprintf(why, why_size, "node %" PRIu64 " (--id) is not in the list of members (--peers)", c->config.node_id);
         return HF_E_INVALID;
     }
+    if (c->config.no_forming && n == 1 && !*c->join &&
+        (rc == HF_E_NOENT ? !is_there(c, "CURRENT") : !c->identity.is_joining && !c->identity.is_formed)) {
+        snprintf(why, why_size, "%s", c->config.no_forming);
+        return HF_E_FOREIGN;
+    }
     if (rc == HF_E_NOENT)
         return new_identity(c, members, n, cluster_id, why, why_size);
     rc = hf_members_check_duplicate(c, why, why_size);

@@ -136,6 +136,8 @@ void hf_link_was_refused(struct hf_link *link, struct hf_slice text)
     }
     if (p->on_disowned != NULL && is_disowned(link, why))
         p->on_disowned(p->events.data, &link->theirs, link->was_formed);
+    if (is_heard && link->channel == HF_CHANNEL_SHARD && p->shard_events.on_refused != NULL)
+        p->shard_events.on_refused(p->shard_events.data, link, why);
     link->was_refused = true;
     link->is_moving = link->dial != NULL && p->encryption.tls != NULL && !hf_link_is_encrypted(link) &&
                       strncmp(why, NO_TLS, strlen(NO_TLS)) == 0;

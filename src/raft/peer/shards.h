@@ -16,6 +16,7 @@ struct hf_shard_events {
     void (*on_link_up)(void *data, struct hf_link *link);
     void (*on_link_down)(void *data, struct hf_link *link);
     void (*on_message)(void *data, struct hf_link *link, uint8_t type, struct hf_slice payload);
+    void (*on_refused)(void *data, struct hf_link *link, const char *why); /* authenticated; may be NULL */
 };
 
 /* Copies the events. Until then, such links are refused. */

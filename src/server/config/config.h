@@ -39,7 +39,7 @@ struct hf_config {
     char *cluster_listen, *cluster_advertise, *sentinel_listen, *sentinel_advertise, *sentinel_name;
     char *kafka_listen, *kafka_advertise, *kafka_second_listen, *kafka_second_advertise;
     char *unixsocket, *unixsocketperm;
-    char *listen, *advertise, *peer_listen, *http_listen, *peers, *cluster_id, *dir;
+    char *listen, *advertise, *peer_listen, *http_listen, *peers, *cluster_id, *dir, *guard_file;
     /* between nodes */
     char *peer_secret, *peer_secret_former; /* read from the file, if there is one; "" = none */
     char *peer_secret_file, *peer_auth;

@@ -104,6 +104,9 @@ const struct hf_setting hf_settings_table[] = {
      "the name of the cluster; nodes of other clusters are rejected. Empty = derived from peers"},
     {"dir", TEXT, AT(dir), "./holdfast-data", 1, 0, FIXED, NULL, NULL, NULL,
      "data directory of this node; created if missing"},
+    {"guard-file", TEXT, AT(guard_file), "", 0, 0, FIXED, NULL, NULL, NULL,
+     "file outside dir that records that this node has had data, so that an empty dir forms no new cluster; empty = "
+     "DIR.guard, which is written only if files vanish while the node runs"},
     {"peer-secret", SECRET, AT(peer_secret), "", 0, 0, FIXED, NULL, NULL, "Authentication between nodes",
      "secret of at least 16 characters that all nodes share; only nodes that prove that they know it may connect. See "
      "docs/operate/tls.md"},
@@ -390,7 +393,7 @@ const struct hf_setting hf_settings_table[] = {
      "absolute path of a shared directory; empty = none. See docs/operate/object-storage.md"},
     STORE_ROWS(tier),
     {"tier-grace", SECONDS, AT(tier_grace_s), "604800", 0, 3153600000, CLUSTER, NULL, NULL, NULL,
-     "time for which an object stays in the tier after its records are deleted, so that older backups remain complete"},
+     "time for which an object stays in the tier after its records are deleted, for backups with --records local"},
     {"archive", URL, AT(archive), "", 0, 0, REPLICATED, NULL, NULL, "Archive",
      "destination of the continuous backup: s3://BUCKET/PREFIX, or the absolute path of a directory that all nodes "
      "share; empty = none. See docs/operate/archive.md"},

@@ -55,6 +55,7 @@ struct hf_server {
     struct hf_tenant_metrics *tenant_metrics;
     struct hf_stall *stall;
     struct hf_vanished *vanished;
+    char no_forming[512];               /* see struct hf_consensus_config */
     struct hf_node_status *last_status; /* lent to a LOCAL command until the next one asks for it */
     struct hf_timer stop_timer, name_timer, removed_timer, password_timer, drain_timer;
     enum hf_drain drain;

@@ -154,6 +154,7 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
                       .join = c->join,
                       .join_as_learner = c->join_as_learner,
                       .replaces = c->replaces,
+                      .no_forming = *s->no_forming ? s->no_forming : NULL,
                       .secrets = peer_secrets(c),
                       .probes = script_probes(),
                       .encryption = peer_encryption(s),
@@ -435,6 +436,8 @@ static int open_parts(struct hf_server *s, char *why, size_t why_size)
     rc = begin_drill(c, s->env->fs, why, why_size);
     if (rc == 0)
         rc = hf_offline_check_start(s->env, c->dir, c->peers, c->join, c->cluster_id, why, why_size);
+    if (rc == 0)
+        rc = hf_vanished_read_guard(s, why, why_size);
     if (rc == 0)
         rc = hf_peer_port_check(c, why, why_size);
     if (rc == 0)

@@ -62,6 +62,10 @@ enum hf_clearance hf_dispatch_clear_sql(struct hf_dispatch_req *req, bool grows)
 
     if ((req->user ? hf_dispatch_is_barred(d) : hf_dispatch_may_map_change(d)) || hf_dispatch_is_paused(req))
         return HF_CLEARANCE_LATER;
+    if (hf_consensus_is_superseded(d->consensus)) {
+        hf_dispatch_set_cause(req, HF_CAUSE_SUPERSEDED);
+        return HF_CLEARANCE_NEVER;
+    }
     if (hf_dispatch_is_foreign(req)) {
         hf_dispatch_set_misrouted(req);
         return HF_CLEARANCE_NEVER;

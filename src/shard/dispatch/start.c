@@ -734,6 +734,17 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
 
 /* ---- which way ---------------------------------------------------------------------------------------- */
 
+/* A superseded cluster still admits logins, describes itself, and makes restore points for a backup (R961). */
+static bool concerns_data(const struct hf_command *command)
+{
+    static const char *const prefixes[] = {"_common", "_point", "_archive-call", "_shard-survey", "_read-setting"};
+
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++)
+        if (hf_has_prefix_str(hf_slice_str(command->name), prefixes[i]))
+            return false;
+    return command->flags & HF_CMD_WRITE || !(command->flags & (HF_CMD_OPERATE | HF_CMD_NOGATE | HF_CMD_ADMIN));
+}
+
 /* Starts the first waiting command of a lane, or returns what it waits for. It is called again after every wait,
  * because the role, the map and the permissions may have changed. The checks that all commands share come first: the
  * term of a forwarded command, the slot, CLIENT PAUSE and the user. Operations and reads then branch off. A write is
@@ -744,6 +755,8 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
     uint64_t term = hf_dispatch_term(d), leader;
 
     HF_ASSERT(!lane->is_closed); /* closing empties the queue, and nothing returns to it */
+    if (hf_consensus_is_superseded(d->home->consensus) && concerns_data(req->command))
+        return fail_first(req, HF_CAUSE_SUPERSEDED, 0);
     if (d->foreign)
         return hf_dispatch_refuse_first(req, false) ? WAIT_NOTHING : hf_dispatch_start_foreign(d, lane, req);
     if (lane->is_remote && !(req->command->flags & HF_CMD_NOGATE) &&

@@ -4,11 +4,14 @@
  * recovery has made. A node that dials is refused if its generation is lower. With the same generation and another
  * incarnation it is the child of a canceled split, or this node's map is old. It is then admitted to exchange maps. */
 #include "map/recovery.h"
+#include "members/refusals.h"
 #include "mesh/internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+
+#define SENDER " #%016" PRIx64 /* the incarnation of a refusing shard, or the one that it has replaced */
 
 static bool is_listed(const struct hf_map *map, uint32_t shard, const uint8_t incarnation[16])
 {
@@ -139,5 +142,27 @@ bool hf_mesh_on_hello(void *data, struct hf_link *link, char *why, size_t why_si
         return true;
     snprintf(why, why_size, "node %" PRIu64 " belongs to another incarnation of shard %" PRIu32, theirs->node_id,
              theirs->shard);
+    if (dialed == NULL && theirs->generation < o->generation)
+        snprintf(why, why_size,
+                 HF_REFUSAL_SUPERSEDED "another incarnation of shard %" PRIu32
+                                       " is current, according to" SENDER SENDER,
+                 hf_load_u64(o->incarnation), theirs->shard, hf_load_u64(hf_peers_self(m->peers)->incarnation),
+                 hf_members_last_ancestor(m->parts.consensus));
     return dialed == NULL && theirs->generation == o->generation;
+}
+
+/* Only the shard that this node has meant to dial can report a recovery, not a remnant of a former cluster (R487). The
+ * hello of a node that its own map does not list may have lacked the generation. */
+void hf_mesh_on_refused(void *data, struct hf_link *link, const char *why)
+{
+    struct hf_mesh *m = data;
+    const struct contact *dialed = hf_link_data(link);
+    const struct hf_hello *self = hf_peers_self(m->peers);
+    char sender[48];
+
+    if (dialed == NULL || !is_listed(m->map, hf_mesh_shard(m), self->incarnation))
+        return;
+    snprintf(sender, sizeof sender, SENDER, hf_load_u64(dialed->other->incarnation));
+    if (strstr(why, sender) != NULL)
+        (void)hf_consensus_hears_of_recovery(m->parts.consensus, self->node_id, why);
 }

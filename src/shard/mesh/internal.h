@@ -232,6 +232,7 @@ void hf_mesh_announce(struct hf_mesh *m);
 
 /* admit.c */
 bool hf_mesh_on_hello(void *data, struct hf_link *link, char *why, size_t why_size);
+void hf_mesh_on_refused(void *data, struct hf_link *link, const char *why);
 /* Follows a recovery of its shard, once both sides have admitted the link. */
 void hf_mesh_accept(struct hf_mesh *m, const struct hf_hello *theirs);
 /* Reports whether a node with this hello belongs to the current incarnation of its shard, as far as that is known. */

@@ -283,7 +283,7 @@ struct hf_mesh *hf_mesh_open(const struct hf_mesh_parts *parts)
 
 void hf_mesh_start(struct hf_mesh *m)
 {
-    struct hf_shard_events events = {m, hf_mesh_on_hello, on_link_up, on_link_down, on_message};
+    struct hf_shard_events events = {m, hf_mesh_on_hello, on_link_up, on_link_down, on_message, hf_mesh_on_refused};
 
     m->peers = hf_consensus_peers(m->parts.consensus);
     if (m->peers == NULL)

@@ -11,6 +11,6 @@ mesh_files = files(
   'serve.c',
   'view.c',
 )
-mesh_deps = [dispatch_dep, placement_dep, proxy_dep]
+mesh_deps = [dispatch_dep, members_dep, placement_dep, proxy_dep]
 mesh_lib = static_library('hf_mesh', mesh_files, include_directories: inc, dependencies: mesh_deps)
 mesh_dep = declare_dependency(link_with: mesh_lib, include_directories: inc, dependencies: mesh_deps)

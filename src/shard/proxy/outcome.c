@@ -53,6 +53,11 @@ static const struct {
                            "REVERTED Writes are stopped because the leader lacks entries that a member has applied; "
                            "the command was not executed; see holdfast status",
                            NULL},
+    [HF_CAUSE_SUPERSEDED] =
+        {HF_OUTCOME_NO_LEADER,
+         "NOLEADER This cluster was recovered elsewhere, so this copy refuses reads and writes; the "
+         "command was not executed; see holdfast status",
+         NULL},
     [HF_CAUSE_LEADER_BUSY] =
         {HF_OUTCOME_OVERLOADED,
          "OVERLOADED Too many commands are waiting at the leader; the command was not executed; retry later", NULL},

@@ -35,6 +35,7 @@ enum hf_cause {
     HF_CAUSE_STOPPING,
     HF_CAUSE_DISK_FULL, /* detail: the id of the node */
     HF_CAUSE_REVERTED,
+    HF_CAUSE_SUPERSEDED,
     HF_CAUSE_LEADER_BUSY,
     HF_CAUSE_TOO_LARGE_FOR_LOG,
     HF_CAUSE_TOO_LARGE_TO_FORWARD,

@@ -122,7 +122,8 @@ static void fill_readiness(struct hf_replica *node, struct status_block *b)
                       hf_integrity_journal_fault(node->integrity)->kind != HF_FAULT_NONE;
 
     s->is_serving = s->leader_id != 0 && !*b->consensus.problem && !node->has_failed && !is_damaged;
-    s->serves_only_others = !node->has_failed && !is_damaged && hf_mesh_serves_only_others(node->mesh);
+    s->serves_only_others = !node->has_failed && !is_damaged && !hf_consensus_is_superseded(node->consensus) &&
+                            hf_mesh_serves_only_others(node->mesh);
     s->unready = hf_progress_check(node->progress, lag, sizeof lag);
     if (hf_space_is_excused(node->space)) {
         s->unready |= HF_UNREADY_BEHIND;
@@ -154,7 +155,7 @@ static struct status_block *new_status_block(struct hf_replica *node)
     size_t n_integrity;
 
     hf_integrity_put_info(node->integrity, &lines);
-    if (hf_members_was_recovered(node->consensus))
+    if (hf_members_last_ancestor(node->consensus) != 0)
         hf_buf_printf(&lines, "integrity_recovered:1\r\n");
     hf_compare_put_info(node->compare, &lines);
     hf_scrub_put_info(node->scrub, &lines);

@@ -139,6 +139,8 @@ static void run_round(struct hf_duty *duty)
     struct sweeper *w = duty->data;
     uint64_t pause_ms = tier_pause_left(w->tier, &w->backoff);
 
+    if (hf_consensus_is_superseded(w->tier->parts.consensus)) /* the recovered cluster may still use the objects */
+        pause_ms = SETTLE_MS;
     if (pause_ms != 0) {
         hf_duty_done(duty, pause_ms);
         return;

@@ -497,7 +497,7 @@ static int repair(struct repair *r)
     if (rc != 0)
         return hf_tool_fail(HF_TOOL_FAILED, "%s", r->why);
     printf("repaired: start the node as before; it rejoins as a learner, fetches the state from its peers and resumes\n"
-           "its previous role, unless it was superseded. holdfast status shows its progress.\n");
+           "its previous role, unless a learner has recovered its cluster. holdfast status shows its progress.\n");
     return HF_TOOL_OK;
 }
 

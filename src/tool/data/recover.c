@@ -32,7 +32,7 @@ struct recovery {
     const char *applied; /* --compare */
     const char *plan;
     char *topics_dir;
-    bool dry_run, is_sure, supersedes;
+    bool dry_run, is_sure;
     bool raises_level; /* for --offset-gap */
     struct hf_fence_options options;
     struct hf_fs *fs;
@@ -162,7 +162,7 @@ static void print_recover_help(void)
         "usage: holdfast recover --dir DIR [options]\n\n"
         "For a cluster that has PERMANENTLY lost more than half of its voters. Makes the node in DIR the only\n"
         "voter of a new incarnation of its cluster, so that it serves again and others can join it. Data that\n"
-        "only the lost members had is gone, including acknowledged writes. Returning members are rejected until\n"
+        "only the lost members had is gone, including acknowledged writes. Returning members refuse clients until\n"
         "they are repaired (holdfast repair). If the other members can be brought back, do that instead.\n\n"
         "Run it on the survivor with the most recent journal: compare the last term, and then the last entry,\n"
         "with holdfast inspect. Pass the line 'applied' of the other survivors to --compare, because a node that\n"
@@ -180,7 +180,6 @@ static void print_recover_help(void)
         "      --topics-dir DIR        the node's setting topics-dir (default: as at its last start)\n"
         "      --peer-address H:P      the new peer address of the node\n" HF_FENCE_HELP
         "      --shards N              for shard 0: the number of shards, if the node may have missed a split\n"
-        "      --supersede             former members stop for good when they reach the recovered cluster\n"
         "      --dry-run               only report what would be done and lost\n"
         "      --yes                   do not ask for confirmation\n\n"
         "When run as root, it assigns the files to the owner of DIR.\n\n"
@@ -270,8 +269,6 @@ static int print_loss(struct recovery *r, const struct hf_offline_summary *s, ch
             return HF_E_IO;
         }
     }
-    if (r->supersedes)
-        fprintf(stderr, "\nWARNING: all former members will stop for good when they reach this node.\n");
     fprintf(stderr, "\nWARNING: writes that this node lacks will be lost.\n");
     hf_tool_print_wrapped(stderr, why);
     fprintf(stderr, "\n");
@@ -280,7 +277,7 @@ static int print_loss(struct recovery *r, const struct hf_offline_summary *s, ch
 
 static int recover(struct recovery *r, const char *topics_dir)
 {
-    const struct hf_offline_advance state = {r, advance, prepare, r->discard.index, r->supersedes};
+    const struct hf_offline_advance state = {r, advance, prepare, r->discard.index};
     const enum hf_opener opener = r->dry_run ? HF_OPENER_READER : HF_OPENER_WRITER;
     const char *dir = r->dir;
     struct hf_offline_summary s = {0};
@@ -357,7 +354,7 @@ int hf_tool_recover(struct hf_tool *tool, int argc, char **argv)
         {"--topics-dir", .text = &topics_dir},
         {"--peer-address", .text = &r.address},
         {"--shards", .number = &r.stated_shards, .low = 1, .high = HF_SHARDS_MAX},
-        {"--supersede", .flag = &r.supersedes},
+        {.name = "--supersede"}, /* of release 0.6.0; every recovery does that */
         {"--dry-run", .flag = &r.dry_run},
         {"--yes", .flag = &r.is_sure},
         HF_FENCE_OPTIONS(&r.options),

@@ -287,14 +287,14 @@ static bool store(const struct survivor *s)
     return is_ok;
 }
 
-static void print_command(const struct survivor *s, bool supersedes)
+static void print_command(const struct survivor *s)
 {
     bool is_service = strcmp(s->dir, HF_SERVICE_DATA) == 0;
     struct hf_buf line = {0}, out = {0};
 
     hf_buf_printf(&line, "%sholdfast recover --dir ", is_service ? "sudo systemctl stop holdfast && sudo " : "");
     hf_tool_print_word(&line, s->dir);
-    hf_buf_printf(&line, " --plan %016" PRIx64 "%s --yes%s", s->choice.plan, supersedes ? " --supersede" : "",
+    hf_buf_printf(&line, " --plan %016" PRIx64 " --yes%s", s->choice.plan,
                   is_service ? "; sudo systemctl start holdfast" : "");
     hf_tool_put_printable(&out, hf_slice_str(s->machine));
     printf("# %.*s%s\n%.*s\n", (int)out.len, (char *)out.data, is_service ? "" : ", while its nodes are stopped",
@@ -303,7 +303,7 @@ static void print_command(const struct survivor *s, bool supersedes)
     hf_buf_free(&out);
 }
 
-static bool carry_out(struct rescue *r, bool supersedes)
+static bool carry_out(struct rescue *r)
 {
     for (struct survivor *s = r->nodes; s < r->nodes + r->n; s++)
         for (const struct survivor *other = r->nodes; other < r->nodes + r->n; other++)
@@ -319,7 +319,7 @@ static bool carry_out(struct rescue *r, bool supersedes)
         while (first < s && !(has_work(first) && are_together(first, s)))
             first++;
         if (first == s && has_work(s))
-            print_command(s, supersedes);
+            print_command(s);
     }
     fflush(stdout);
     hf_tool_error("Keep the lost machines from starting. Run each command on its machine, in any order, and then "
@@ -328,7 +328,7 @@ static bool carry_out(struct rescue *r, bool supersedes)
     return true;
 }
 
-int rebalance_lost(struct hf_tool *tool, const char *lost, bool supersedes, bool is_dry_run, bool is_quiet)
+int rebalance_lost(struct hf_tool *tool, const char *lost, bool is_dry_run, bool is_quiet)
 {
     struct rescue *r = hf_calloc(1, sizeof *r);
     struct hf_tool_progress progress;
@@ -347,7 +347,7 @@ int rebalance_lost(struct hf_tool *tool, const char *lost, bool supersedes, bool
     }
     hf_tool_progress_end(&progress);
     if (r->n != 0)
-        code = decide(r) && (is_dry_run || carry_out(r, supersedes)) ? HF_TOOL_OK : HF_TOOL_FAILED;
+        code = decide(r) && (is_dry_run || carry_out(r)) ? HF_TOOL_OK : HF_TOOL_FAILED;
     for (struct survivor *s = r->nodes; s < r->nodes + r->n; s++) {
         redisFree(s->link);
         freeReplyObject(s->members);

@@ -39,7 +39,7 @@ static void print_rebalance_help(void)
 {
     printf(
         "usage: holdfast rebalance [--shards N] [--without MACHINE] [--votes-to MACHINES] [--dry-run] [options]\n"
-        "       holdfast rebalance --lost MACHINE,... [--supersede] [--dry-run] [options]\n\n"
+        "       holdfast rebalance --lost MACHINE,... [--dry-run] [options]\n\n"
         "Splits shards, moves replicas and spreads the leaders over the machines, while the cluster serves. It uses\n"
         "the idle nodes. Each shard gets as many voters as the largest has, at least three, on different machines\n"
         "and in different zones. The command can be run again after any interruption.\n\n"
@@ -53,9 +53,8 @@ static void print_rebalance_help(void)
         "                              become learners\n"
         "      --lost MACHINES         these machines, with a majority of the voters, are PERMANENTLY lost: choose\n"
         "                              the most advanced survivor of each shard, and print a command for each\n"
-        "                              machine. The survivors must be running; give their addresses with --server\n"
-        "      --supersede             with --lost: the lost machines stop for good if they return\n" RUN_HELP
-        "%s\n" EXIT_HELP,
+        "                              machine. The survivors must be running; give their addresses with "
+        "--server\n" RUN_HELP "%s\n" EXIT_HELP,
         HF_SHARDS_MAX, hf_tool_options_help);
 }
 
@@ -114,13 +113,12 @@ int hf_tool_rebalance(struct hf_tool *tool, int argc, char **argv)
     struct rebalance_options o = {.goal = {.without = without, .votes_to = votes_to, .tenant_machines = ""},
                                   .patience_s = REBALANCE_PATIENCE_S};
     char lost[LIST_BYTES] = "";
-    bool supersedes = false;
     uint64_t n_shards = 0;
     const struct hf_option options[] = {
         {"--shards", .number = &n_shards, .low = 1, .high = HF_SHARDS_MAX},
         {"--votes-to", .needs = "names of machines", .take = take_machines, .data = votes_to},
         {"--lost", .needs = "names of machines", .take = take_machines, .data = lost},
-        {"--supersede", .flag = &supersedes},
+        {.name = "--supersede"}, /* of release 0.6.0; every recovery does that */
         RUN_OPTIONS(o, without),
         {0}};
     int code;
@@ -132,13 +130,12 @@ int hf_tool_rebalance(struct hf_tool *tool, int argc, char **argv)
             return hf_tool_fail(HF_TOOL_USAGE, "%s is named by both --votes-to and --without", name);
     if (*votes_to && n_shards != 0)
         return hf_tool_fail(HF_TOOL_USAGE, "--votes-to and --shards cannot be combined: run them one after the other");
-    if (*lost ? *without || *votes_to || n_shards != 0 || o.has_untagged || o.is_forced : supersedes)
-        return hf_tool_fail(HF_TOOL_USAGE, "--supersede needs --lost, which excludes the options for a layout");
+    if (*lost && (*without || *votes_to || n_shards != 0 || o.has_untagged || o.is_forced))
+        return hf_tool_fail(HF_TOOL_USAGE, "--lost excludes the options for a layout");
     if (*lost && tool->style == HF_TOOL_JSON)
         return hf_tool_fail(HF_TOOL_USAGE, "--lost prints commands for a shell, and has no JSON form");
     if (*lost)
-        return hf_tool_default_server(tool) ? rebalance_lost(tool, lost, supersedes, o.is_dry_run, o.is_quiet)
-                                            : HF_TOOL_USAGE;
+        return hf_tool_default_server(tool) ? rebalance_lost(tool, lost, o.is_dry_run, o.is_quiet) : HF_TOOL_USAGE;
     o.goal.n_shards = (uint32_t)n_shards;
     return hf_tool_default_server(tool) ? rebalance_run(tool, &o) : HF_TOOL_USAGE;
 }

@@ -18,7 +18,7 @@ struct rebalance_options {
 int rebalance_run(struct hf_tool *tool, const struct rebalance_options *options);
 
 /* --lost: chooses the survivors, and prints a command for each machine. Returns the exit code. */
-int rebalance_lost(struct hf_tool *tool, const char *lost, bool supersedes, bool is_dry_run, bool is_quiet);
+int rebalance_lost(struct hf_tool *tool, const char *lost, bool is_dry_run, bool is_quiet);
 
 /* Returns the listing, or prints an error, sets *code and returns NULL. It connects if necessary, and waits for a
  * failover. The nodes of all shards become servers of the tool. */

@@ -198,6 +198,7 @@ static const char start_node[] =
     "    cp -p \"$settings\" \"$settings.$now\"\n"
     "    say \"the previous settings were saved as $settings.$now\"\n"
     "fi\n"
+    "[ $task != form ] || rm -f " HF_SERVICE_DATA "-guard/guard # it would prevent the new cluster\n"
     "[ $task = again ] || echo \"$folder\" >>\"$certificates/installed\"\n"
     "install -o root -g holdfast -m 644 ca.crt node.crt \"$certificates\"\n"
     "install -o holdfast -g holdfast -m 600 node.key \"$certificates\"\n"

@@ -30,7 +30,8 @@ static void print_help(void)
         "  remove NODE             remove a member; the node then stops\n"
         "  replace OLD NEW         remove OLD and promote NEW, a learner that has caught up\n"
         "  accept-loss [NODE]      let writes resume after disks were reverted, without the entries that the leader\n"
-        "                          lacks. NODE selects the shard\n\n"
+        "                          lacks. Also resumes the former members of a recovered cluster, without the\n"
+        "                          writes of the latter. NODE selects the shard, and --all selects every shard\n\n"
         "NODE is a name or an id. Any member accepts the request. The leader performs one change at a time, and\n"
         "rejects an unsafe one with a reason. Exit status: 0 success; 1 rejected (nothing changed, unless the\n"
         "error begins with UNKNOWN); 2 invalid usage; 3 no server reached; 4 no reply (the change may have been\n"
@@ -205,12 +206,13 @@ static int run_list(struct hf_tool *tool)
 /* ---- the command line --------------------------------------------------------------------------------- */
 
 /* Returns the number of operands, or -1 if the subcommand must exit with *code. */
-static int take_words(struct hf_tool *tool, int argc, char **argv, void (*help)(void), const char *words[4], int *code)
+static int take_words(struct hf_tool *tool, int argc, char **argv, void (*help)(void), const struct hf_option *options,
+                      const char *words[4], int *code)
 {
     int n = 0;
 
     *code = HF_TOOL_USAGE;
-    if (!hf_options_parse(tool, NULL, argc, argv, help, words, 4, code) || !hf_tool_default_server(tool))
+    if (!hf_options_parse(tool, options, argc, argv, help, words, 4, code) || !hf_tool_default_server(tool))
         return -1;
     if (!tool->is_timeout_given)
         tool->timeout_ms = CHANGE_TIMEOUT_MS;
@@ -246,6 +248,37 @@ static int run_change(struct hf_tool *tool, const char *node, int n, const char 
     return !node || hf_tool_move_to_shard_of(tool, node) ? hf_tool_run(tool, n, command) : HF_TOOL_FAILED;
 }
 
+/* Skips the shards that are not stopped, so that it can be repeated. */
+static int accept_all_losses(struct hf_tool *tool)
+{
+    struct hf_listing *l = hf_tool_connect_any(tool) ? hf_listing_ask(tool->link) : NULL;
+    int code = HF_TOOL_OK;
+
+    if (!l)
+        return tool->link ? hf_tool_fail(HF_TOOL_FAILED, "cannot list the shards") : HF_TOOL_NO_SERVER;
+    for (uint32_t i = 0; i < l->n_shards; i++) {
+        const struct hf_listed_node *node = hf_listing_contact(l, i, NULL);
+        char why[HF_WHY_BYTES] = "it has no leader";
+        redisContext *link = l->n_shards == 1 ? tool->link
+                             : node           ? hf_tool_connect_member(tool, node->address, why, sizeof why)
+                                              : NULL;
+        redisReply *reply = link ? redisCommand(link, "HF.MEMBER ACCEPT-LOSS") : NULL;
+
+        if (reply && reply->str && (!hf_tool_is_error(reply, NULL) || strstr(reply->str, "are not stopped")))
+            printf("shard %" PRIu32 ": %s\n", i, hf_tool_is_error(reply, NULL) ? "not stopped" : reply->str);
+        else
+            code = hf_tool_fail(HF_TOOL_FAILED, "shard %" PRIu32 ": %s", i,
+                                reply  ? reply->str
+                                : link ? hf_tool_trouble(link)
+                                       : why);
+        freeReplyObject(reply);
+        if (link != tool->link)
+            redisFree(link);
+    }
+    hf_free(l);
+    return code;
+}
+
 int hf_tool_member(struct hf_tool *tool, int argc, char **argv)
 {
     static const struct {
@@ -256,10 +289,16 @@ int hf_tool_member(struct hf_tool *tool, int argc, char **argv)
         {"demote", "NODE", 2},        {"replace", "OLD NEW", 3}, {"spare", "NODE", 2},
     };
     const char *words[4] = {0}, *command[5] = {"HF.MEMBER"};
-    int code, n = take_words(tool, argc, argv, print_help, words, &code);
+    bool is_for_all = false;
+    const struct hf_option options[] = {{"--all", .flag = &is_for_all}, {0}};
+    int code, n = take_words(tool, argc, argv, print_help, options, words, &code);
 
     if (n < 0)
         return code;
+    if (is_for_all)
+        return n == 1 && strcmp(words[0], "accept-loss") == 0
+                   ? accept_all_losses(tool)
+                   : hf_tool_fail(HF_TOOL_USAGE, "--all is only for accept-loss without NODE");
     if (n == 1 && strcmp(words[0], "list") == 0)
         return run_list(tool);
     if ((n == 1 || n == 2) && strcmp(words[0], "accept-loss") == 0)
@@ -282,7 +321,7 @@ int hf_tool_member(struct hf_tool *tool, int argc, char **argv)
 int hf_tool_transfer(struct hf_tool *tool, int argc, char **argv)
 {
     const char *words[4] = {0}, *command[2] = {"HF.TRANSFER"};
-    int code, n = take_words(tool, argc, argv, print_transfer_help, words, &code);
+    int code, n = take_words(tool, argc, argv, print_transfer_help, NULL, words, &code);
 
     if (n < 0)
         return code;

@@ -3,6 +3,7 @@
 #include "base/util.h"
 #include "command/feed.h"
 #include "dispatch/outage.h"
+#include "members/refusals.h"
 #include "mesh/internal.h"
 #include "placement/step.h"
 
@@ -43,6 +44,7 @@ static struct {
     uint32_t n_records, n_gaps;
     uint64_t requested_after; /* by the last request for a feed */
     struct hf_call_spec call; /* the last one */
+    bool has_heard_of_recovery;
 } w;
 
 /* ---- neighbors ----------------------------------------------------------------------------------- */
@@ -87,6 +89,14 @@ struct hf_peers *hf_consensus_peers(struct hf_consensus *c UNUSED)
     return (void *)&w;
 }
 uint32_t hf_consensus_shard(const struct hf_consensus *c UNUSED)
+{
+    return 0;
+}
+bool hf_consensus_hears_of_recovery(struct hf_consensus *c UNUSED, uint64_t from UNUSED, const char *why UNUSED)
+{
+    return w.has_heard_of_recovery = true;
+}
+uint64_t hf_members_last_ancestor(const struct hf_consensus *c UNUSED)
 {
     return 0;
 }
@@ -488,6 +498,20 @@ START_TEST(a_hello_alone_displaces_no_shard)
     report(2, 2, 4);
     ck_assert(w.events.on_hello(w.events.data, &remnant, why, sizeof why));
     ck_assert(!w.dials[2].link.is_closed && hf_mesh_reaches_leader(w.mesh, 1));
+}
+END_TEST
+
+/* R960. Node 2 of shard 1 was dialed, and its incarnation begins with the byte 1. */
+START_TEST(a_remnant_cannot_report_a_recovery)
+{
+    static const char refusal[] = "superseded: by 9: according to #0000000000000001 #0000000000000000";
+    struct hf_link accepted = {0};
+
+    w.events.on_refused(w.events.data, &w.dials[2].link, "superseded: by 9: according to #0000000000000002");
+    w.events.on_refused(w.events.data, &accepted, refusal);
+    ck_assert(!w.has_heard_of_recovery);
+    w.events.on_refused(w.events.data, &w.dials[2].link, refusal);
+    ck_assert(w.has_heard_of_recovery);
 }
 END_TEST
 
@@ -897,6 +921,7 @@ int main(void)
     tcase_add_test(t, a_frozen_leader_is_left);
     tcase_add_test(t, only_the_current_incarnation_gets_commands);
     tcase_add_test(t, a_hello_alone_displaces_no_shard);
+    tcase_add_test(t, a_remnant_cannot_report_a_recovery);
     tcase_add_test(t, a_newer_map_is_requested_from_one_node_at_a_time);
     tcase_add_test(t, a_repeated_message_is_dropped);
     tcase_add_test(t, a_confirmation_after_the_reply_is_a_gap);

@@ -144,8 +144,8 @@ START_TEST(test_r917_a_clone_takes_no_link_between_shards)
     for (unsigned i = 1; i < NODES; i++) {
         struct node *n = start_as(i, i == 3 ? 2 : i, false);
 
-        hf_peers_serve_shards(n->p,
-                              &(struct hf_shard_events){&n_events[i], on_shard_hello, count_link, count_link, NULL});
+        hf_peers_serve_shards(
+            n->p, &(struct hf_shard_events){&n_events[i], on_shard_hello, count_link, count_link, NULL, NULL});
         dials[i] = i > 1 ? hf_shard_dial_open(n->p, address_of(1), n) : NULL;
         run(SECONDS);
     }

@@ -420,6 +420,12 @@ uint32_t hf_consensus_shard(const struct hf_consensus *c)
     return c->shard;
 }
 
+bool hf_consensus_is_superseded(const struct hf_consensus *c)
+{
+    (void)c;
+    return false;
+}
+
 bool hf_state_wall_offset(const struct hf_state *st, int64_t *offset_ms)
 {
     *offset_ms = st->wall_offset_ms;
