@@ -103,7 +103,7 @@ def test_values_arrive_unchanged():
     env = {variable["name"]: variable for variable in container["env"]}
     assert env["HOLDFAST_ARCHIVE_REGION"]["value"] == escaped
     assert env["HOLDFAST_REQUIREPASS"]["valueFrom"]["secretKeyRef"]["name"] == "123"
-    assert container["env"][-1:] == pod["volumes"] == container["volumeMounts"][-1:] == items
+    assert container["env"][-1:] == pod["volumes"][1:] == container["volumeMounts"][-1:] == items
     claim = nodes["volumeClaimTemplates"][0]["spec"]
     assert claim["storageClassName"] == "null" and claim["resources"]["requests"]["storage"] == "1Ti"
     for it in nodes["template"], made["Service", "holdfast"], made["ServiceAccount", "holdfast"]:

@@ -101,7 +101,7 @@ def test_a_machine_with_any_data_is_not_empty():
         for command in "SQL.EXEC 'CREATE TABLE t (a)'", "ACL SETUSER app on nopass", f"FUNCTION LOAD {library}":
             answer = install_after(command)
             assert answer.startswith("db1: this machine has a cluster of its own with data in it"), (command, answer)
-            shell.run("ssh 10.0.0.1 'systemctl stop holdfast; rm -r /var/lib/holdfast; systemctl start holdfast'")
+            shell.run("ssh 10.0.0.1 'systemctl stop holdfast; rm -r /var/lib/holdfast*; systemctl start holdfast'")
         answer = install_after("SQL.QUERY 'SELECT 1'")
         assert "the empty cluster" in answer and "the node has started" in answer, answer
 

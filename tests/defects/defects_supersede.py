@@ -4,6 +4,11 @@ from defects import defect
 SUPERSEDE = "src/raft/members/supersede.c"
 REFUSES = "cluster/supersede test_the_old_site_refuses_clients_and_keeps_its_data"
 
+defect("remnant-reports-a-recovery", "R960", "a node of a former cluster stops a live shard",
+       ("src/shard/mesh/admit.c", "if (strstr(why, sender) != NULL)",
+        "if (strstr(why, sender) != NULL || $remnant-reports-a-recovery)"),
+       case="test_mesh a_remnant_cannot_report_a_recovery")
+
 defect("former-voters-serve", "R961", "former voters that know of a recovery execute commands",
        ("src/shard/dispatch/start.c", "&& concerns_data(req->command))",
         "&& concerns_data(req->command) && !$former-voters-serve)"),

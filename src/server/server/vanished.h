@@ -1,5 +1,5 @@
-/* vanished.h: stops a node whose files another program has deleted or replaced (R920), and keeps it
- * from forming a new cluster in an empty directory (R921). Loop thread only. */
+/* vanished.h: stops a node whose files another program has deleted or replaced, and keeps it from
+ * forming a new cluster in an empty directory (R920). Loop thread only. */
 #ifndef HF_SERVER_VANISHED_H
 #define HF_SERVER_VANISHED_H
 
