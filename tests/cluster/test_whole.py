@@ -119,7 +119,8 @@ def test_the_rules_begin_when_the_upgrade_is_finalized():
         node.call("HF.TENANT", "CREATE", "acme", "secret")
         tenant = node.conn()
         tenant.call("AUTH", "acme", "secret")
-        tenant.call("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return {err='\x1b'} end)")
+        tenant.call("FUNCTION", "LOAD",
+                    "#!lua name=l\nredis.register_function('f', function() return {err='\x1b'} end)")
         assert node.stop() == 0
         node.binary = HOLDFASTD
         conn = node.start().wait_ready().conn()

@@ -181,12 +181,6 @@ int hf_realm_plan(uint64_t realm, const struct hf_command *row, struct hf_plan *
     return 0;
 }
 
-/* The names of Holdfast's own commands have a dot. HF.HREPLACE and HF.ATOMIC stand for commands of Redis. */
-bool hf_is_own_write(const struct hf_command *row)
-{
-    return (row->flags & HF_CMD_WRITE) && row->stands_for == NULL && strchr(row->name, '.') != NULL;
-}
-
 struct search {
     hf_nested_match match;
     void *data;

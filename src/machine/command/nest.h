@@ -13,6 +13,8 @@
 
 #include "command/command.h"
 
+#include <string.h>
+
 /* The kinds of commands that may be nested. */
 enum hf_nest_allow {
     HF_NEST_READS = 1 << 0,     /* READ rows, except NOGATE ones */
@@ -51,8 +53,13 @@ void hf_reply_left_out(const struct hf_apply_ctx *cx, struct hf_reply *out);
 void hf_skip_nested(struct hf_reader *in);
 
 /* Reports whether this is a write that Redis lacks. No program for Redis has one, so from HF_LEVEL_WHOLE on, any error
- * undoes a transaction or script that does. */
-bool hf_is_own_write(const struct hf_command *row);
+ * undoes a transaction or script that does. The names of Holdfast's own commands have a dot. HF.HREPLACE and HF.ATOMIC
+ * stand for commands of Redis. */
+static inline bool hf_is_own_write(const struct hf_command *row)
+{
+    return (row->flags & HF_CMD_WRITE) && row->stands_for == NULL && strchr(row->name, '.') != NULL;
+}
+
 /* Reports whether the running request has tried such a write in a script, or has passed a fence. */
 static inline bool hf_has_own_write(const struct hf_apply_ctx *cx)
 {

@@ -64,6 +64,11 @@ const char *hf_tool_cause(const redisReply *error)
     return at ? at + strlen(failed) : error->str;
 }
 
+long hf_tool_failed_position(const redisReply *error)
+{
+    return hf_tool_cause(error) == error->str ? -1 : strtol(error->str + strlen(HF_ERR_ATOMIC_START), NULL, 10) - 1;
+}
+
 bool hf_tool_is_error(const redisReply *reply, const char *code)
 {
     return reply && reply->type == REDIS_REPLY_ERROR && (!code || holdfast_error_is(reply->str, code));

@@ -206,6 +206,8 @@ void hf_tool_put_printable(struct hf_buf *out, struct hf_slice text);
 bool hf_tool_is_error(const redisReply *reply, const char *code);
 /* Returns the text of an error; for an undone transaction, that of its failed command. */
 const char *hf_tool_cause(const redisReply *error);
+/* Returns the position of that command, from 0, or -1 for any other error. */
+long hf_tool_failed_position(const redisReply *error);
 
 /* ---- the terminal -------------------------------------------------------------------------------------- */
 

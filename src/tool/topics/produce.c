@@ -4,7 +4,6 @@
 
 #include "base/mem.h"
 #include "base/util.h"
-#include "command/nest.h"
 
 #include <holdfast/errors.h>
 #include <inttypes.h>
@@ -164,9 +163,7 @@ static long refused_position(const redisReply *reply)
 {
     const char *cause = hf_tool_cause(reply);
 
-    if (cause == reply->str || holdfast_error_is(cause, "NOSPACE") || holdfast_error_is(cause, "OOM"))
-        return -1;
-    return strtol(reply->str + strlen(HF_ERR_ATOMIC_START), NULL, 10) - 1;
+    return holdfast_error_is(cause, "NOSPACE") || holdfast_error_is(cause, "OOM") ? -1 : hf_tool_failed_position(reply);
 }
 
 /* Sends those of these records that have no result. Sets *refusal to the error of a transaction, or to NULL, and

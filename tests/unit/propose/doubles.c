@@ -415,6 +415,12 @@ uint64_t hf_consensus_stopped_by(const struct hf_consensus *c)
     return 0;
 }
 
+uint64_t hf_consensus_accepted_loss(const struct hf_consensus *c)
+{
+    (void)c;
+    return 0;
+}
+
 uint32_t hf_consensus_shard(const struct hf_consensus *c)
 {
     return c->shard;
