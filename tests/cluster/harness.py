@@ -626,8 +626,8 @@ class Cluster:
         return self
 
     def leader(self, among=None):
-        """The node that leads and answers a linearizable read. Others that were just started may have been slower
-        than the election: they listen too by then."""
+        """The node that leads and answers a linearizable read, or refuses it with REVERTED. Others that were just
+        started may have been slower than the election: they listen too by then."""
         for n in among or self.up():
             n.wait_listening()
 
@@ -637,8 +637,9 @@ class Cluster:
                     if n.info()["raft_state"] == "leader":
                         n.call("GET", "no-such-key")
                         return n
-                except (OSError, ReplyError):
-                    continue
+                except (OSError, ReplyError) as e:
+                    if str(e).startswith("REVERTED "):
+                        return n
             return None
         return wait_for("a leader", find)
 

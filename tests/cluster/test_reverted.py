@@ -84,13 +84,19 @@ def test_writes_stop_until_the_loss_is_accepted():
             assert write(node).startswith("REVERTED ")
             assert refusal(Stream(node).sql, "INSERT INTO t VALUES (1)")[1] == "REVERTED"
             assert Kafka(node.kafka_port).produce("t", 0, batch([b"v"]))[0] == NOT_LEADER_OR_FOLLOWER
-            assert Stream(node).sql("SELECT count(*) FROM t") == [["0"]] and node.is_ready()
+            assert error_of(node, "GET", "late").startswith("REVERTED ")
+            assert refusal(Stream(node).sql, "SELECT count(*) FROM t")[1] == "REVERTED"
+            stale = node.conn()
+            stale.call("HF.CONSISTENCY", "EVENTUAL")
+            assert stale.call("GET", "late") is None and node.is_ready()
+        code, output, errors = tool("backup", *at(leader), "--out", f"{c.dir}/reverted.zst")
+        assert code == 0, (output, errors)
         run = extension.python(others, f"""
             try:
                 sqlite3.connect("{extension.uri()}", uri=True, isolation_level=None).execute("INSERT INTO t VALUES (1)")
             except sqlite3.Error as e:
                 print(e.sqlite_errorname)""")
-        assert run.stdout.strip() == "SQLITE_IOERR_LOCK" and "REVERTED" in run.stderr, run
+        assert run.stdout.strip() == "SQLITE_CANTOPEN" and "REVERTED" in run.stderr, run
         code, output, _ = tool("status", *at(leader))
         assert code == 1 and f"holdfast member accept-loss {intact.name}" in output, output
         assert "holdfast_raft_writes_stopped 1" in leader.http("/metrics")[1]

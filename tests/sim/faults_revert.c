@@ -266,7 +266,7 @@ static void revert_majority(struct revert *r, const struct revert_plan *plan)
     crash(r, r->intact);
     elect_another(r, others);
     require(r, r->failure || !replies(r, leader_among(r, others), true, "OK"), "the next leader accepts a write");
-    AWAIT(r, replies(r, leader_among(r, others), false, "OK"), "the reverted side serves no read");
+    AWAIT(r, replies(r, leader_among(r, others), false, "REVERTED "), "the reverted side serves a linearizable read");
     if (plan->is_undone) {
         swap_disks(r);
         start(r, r->members);

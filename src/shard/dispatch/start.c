@@ -734,7 +734,8 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
 
 /* ---- which way ---------------------------------------------------------------------------------------- */
 
-/* A superseded cluster still admits logins, describes itself, and makes restore points for a backup (R961). */
+/* A superseded or reverted cluster still admits logins, describes itself, and makes restore points for a backup (R961).
+ */
 static bool concerns_data(const struct hf_command *command)
 {
     static const char *const prefixes[] = {"_common", "_point", "_archive-call", "_shard-survey", "_read-setting"};
@@ -790,6 +791,13 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
     if (leads && req->command->flags & HF_CMD_SQL)
         hf_dispatch_follow_deferred(req);
     if (req->command->flags & HF_CMD_READ) {
+        /* A follower may only lag behind the reported entry, so the leader decides. */
+        if (hf_consensus_stopped_by(d->consensus) != 0 && req->level == HF_READ_LINEARIZABLE &&
+            concerns_data(req->command)) {
+            if (leads)
+                return fail_first(req, HF_CAUSE_REVERTED, 0);
+            req->is_for_leader = true;
+        }
         if (req->command->flags & HF_CMD_SQL && hf_state_level(d->state) < hf_dispatch_sql_level(req)) {
             d->plan.level = hf_dispatch_sql_level(req);
             return wait_for_level(d, req, leads);

@@ -50,7 +50,7 @@ static const struct {
                             " is nearly full, so the command was not executed: free disk space on it or delete keys "
                             "(min-free-disk is the threshold)"},
     [HF_CAUSE_REVERTED] = {HF_OUTCOME_OVERLOADED,
-                           "REVERTED Writes are stopped because the leader lacks entries that a member has applied; "
+                           "REVERTED The leader lacks entries that a member has applied; "
                            "the command was not executed; see holdfast status",
                            NULL},
     [HF_CAUSE_SUPERSEDED] =
