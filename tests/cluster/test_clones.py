@@ -167,6 +167,23 @@ def test_a_single_node_does_not_start_where_its_directory_was():
         assert code == 78 and "guard-file must be in an existing directory" in said, said
 
 
+def test_the_first_node_of_a_grown_cluster_serves_no_second_one():
+    with Cluster(1, room=2) as c:
+        first = c.nodes[0]
+        others = [c.add(name) for name in "bc"]
+        wait_for("three voters", lambda: first.counter("raft_voters") == 3)
+        assert first.call("SET", "k", "v") == "OK"
+        first.kill()
+        shutil.rmtree(first.dir)
+        for _ in range(2):
+            code, said = first.run()
+            assert code != 0 and "has started a second cluster" in said and f"{first.dir}/second-cluster" in said, said
+        shutil.rmtree(first.dir)
+        first.join = f"127.0.0.1:{others[0].peer_port}"
+        first.start().wait_ready()
+        assert first.call("GET", "k") == b"v"
+
+
 def test_founders_without_their_volumes_form_no_cluster():
     with Cluster(3) as c:
         guarded, guard = c.node(1), f"{c.dir}/guard"

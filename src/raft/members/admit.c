@@ -137,6 +137,8 @@ static bool judge_hello(void *data, const struct hf_hello *theirs, bool is_diale
                      "%snode %" PRIu64 " belongs to another incarnation of this cluster: wipe the one that was not "
                      "recovered: holdfast repair --dir ITS-DIR --from-peers --join HOST:PORT",
                      hf_members_refusal_prefix(c, theirs, prefix), theirs->node_id);
+        if (!is_dialed)
+            hf_members_on_other_incarnation(c, theirs);
         return false;
     }
     if (c->config.no_forming && !c->identity.is_formed && !c->identity.is_joining && !theirs->is_formed) {

@@ -1,6 +1,6 @@
 /* duplicate.c: stops a second cluster (R485, R486). If all founders lose their disks, they form a cluster with the
- * same id, which serves all slots. The other shards keep dialing them, and refuse their incarnation. A file makes the
- * stop permanent, because those shards may be unreachable at the next start. */
+ * same id, which serves all slots. The other shards, or the members that have joined a single founder, keep dialing
+ * them. A file makes the stop permanent, because those nodes may be unreachable at the next start. */
 #include "members/internal.h"
 
 #include "datadir/offline.h"
@@ -9,10 +9,11 @@
 #include <stdio.h>
 
 #define DISOWNED_MS 3000u /* a refusal is repeated every second */
+#define YOUNG_MS    600000u
 #define REMEDY                                                                                                         \
-    "To continue the old cluster, delete the data of the new one (not node-*), and run holdfast recover --shard 0 "    \
-    "--from "                                                                                                          \
-    "SOURCE. To keep the new one, stop all old nodes, and delete %s/" HF_DUPLICATE_NAME
+    "To continue the old cluster, delete the data of the new one (not node-*), and start with join and name, or, if "  \
+    "shard 0 has lost all nodes, run holdfast recover --shard 0 --from SOURCE. To keep the new one, stop all old "     \
+    "nodes, and delete %s/" HF_DUPLICATE_NAME
 
 bool hf_members_stop_duplicate(struct hf_consensus *c)
 {
@@ -53,6 +54,16 @@ void hf_members_on_disowned(void *data, const struct hf_hello *theirs, bool was_
         (void)hf_members_stop_duplicate(c);
 }
 
+/* Only a new node without other members stops, so that a forgotten node of a former cluster cannot stop production. */
+void hf_members_on_other_incarnation(struct hf_consensus *c, const struct hf_hello *theirs)
+{
+    uint64_t formed_ms = c->membership->disowner.formed_ms;
+
+    if (c->n_others == 0 && theirs->target_id == c->config.node_id && formed_ms != 0 &&
+        hf_consensus_now(c) - formed_ms < YOUNG_MS)
+        hf_members_on_disowned(c, theirs, true);
+}
+
 int hf_members_check_duplicate(struct hf_consensus *c, char *why, size_t why_size)
 {
     char *path = hf_asprintf("%s/" HF_DUPLICATE_NAME, c->dir);
@@ -63,7 +74,7 @@ int hf_members_check_duplicate(struct hf_consensus *c, char *why, size_t why_siz
     if (exists) {
         fs->close(fs, file);
         snprintf(why, why_size,
-                 "this node has started a second cluster in an empty directory, while other shards of the old one were "
+                 "this node has started a second cluster in an empty directory, while other nodes of the old one were "
                  "running. " REMEDY,
                  c->dir);
     }

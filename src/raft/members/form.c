@@ -138,6 +138,7 @@ void hf_members_try_form(struct hf_consensus *c)
     if (c->durable_index < 1 || c->membership->identity_next.is_formed)
         return;
     c->membership->identity_next.is_formed = true;
+    c->membership->disowner.formed_ms = hf_consensus_now(c);
     hf_members_save_identity(c);
 }
 

@@ -18,7 +18,8 @@
 
 /* The last node of another shard that has refused this node as a member of its shard 0. */
 struct hf_disowner {
-    uint64_t until_ms; /* no cluster forms before this time */
+    uint64_t until_ms;  /* no cluster forms before this time */
+    uint64_t formed_ms; /* when this process has formed a cluster, or 0 */
     uint32_t shard;
     char address[256];
     bool is_stopping;
@@ -337,6 +338,8 @@ void hf_members_check_succession(struct hf_consensus *c); /* for each tick */
 
 /* duplicate.c */
 void hf_members_on_disowned(void *data, const struct hf_hello *theirs, bool was_formed);
+/* A member of another incarnation has dialed this node, and has given any required proof. */
+void hf_members_on_other_incarnation(struct hf_consensus *c, const struct hf_hello *theirs);
 /* Ends the node and returns true if it has just been disowned. */
 bool hf_members_stop_duplicate(struct hf_consensus *c);
 /* Returns HF_E_FOREIGN and `why` if that has happened to this directory. */
