@@ -350,7 +350,7 @@ def test_machines_of_setup():
         wait_for("a healthy cluster", lambda: holds("holdfast status"), every=0.5)
         for host in hosts[:3]:
             shell.run(f"ssh {host} systemctl stop holdfast")
-        lines = shell.run(f"ssh {hosts[3]} sudo holdfast rebalance --lost {EAST} --supersede 2>errors").splitlines()
+        lines = shell.run(f"ssh {hosts[3]} sudo holdfast rebalance --lost {EAST} 2>errors").splitlines()
         assert sorted(lines[::2]) == ["# west1", "# west2", "# west3"], (lines, shell.run("cat errors"))
         for name, command in zip(lines[::2], lines[1::2]):
             said = shell.run(f"ssh {hosts[2 + int(name[-1])]} {shlex.quote(command)}")

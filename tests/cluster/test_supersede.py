@@ -65,6 +65,7 @@ def resume(nodes):
     for node in nodes:
         wait_for("the node to resume", lambda: node.counter(GAUGE) == 0)
         assert node.wait_ready().call("SET", "k", "resumed") == "OK"
+    assert nodes[0].call("HF.LOCK", "resumed", 1000) > 10 ** 15, "the recovered cluster may have issued this token"
 
 
 def test_the_old_site_refuses_clients_and_keeps_its_data():
@@ -107,7 +108,7 @@ def test_the_old_site_refuses_clients_and_keeps_its_data():
         saved = os.path.join(c.dir, "saved")
         holdfast("backup", *at(east[0]), "--out", saved)
         assert holdfast("sql", saved, "SELECT value FROM strings WHERE key = 'last'") == "write\n"
-        holdfast("export", *at(east[0]), "--rdb", saved + ".rdb")
+        holdfast("export", *at(east[0]), "--rdb", saved + ".rdb", "--allow-loss")
         holdfast("tenant", "export", "acme", *at(east[0]), "--out", saved + ".acme")
 
         west.start().wait_ready()
@@ -122,7 +123,7 @@ def test_one_command_resumes_until_the_next_recovery():
         login = {"HOLDFAST_PASSWORD": "pw"}
         east, west = list(c.nodes), c.add("west", ["--join-as-learner", "yes"]).wait_ready()
         west.stop()
-        recover(west, "--supersede")  # as in the manual of 0.6.0
+        recover(west)
 
         def write(node):
             return error_if_any(lambda: node.call("SET", "k", 1, password="pw"))

@@ -354,7 +354,6 @@ int hf_tool_recover(struct hf_tool *tool, int argc, char **argv)
         {"--topics-dir", .text = &topics_dir},
         {"--peer-address", .text = &r.address},
         {"--shards", .number = &r.stated_shards, .low = 1, .high = HF_SHARDS_MAX},
-        {.name = "--supersede"}, /* of release 0.6.0; every recovery does that */
         {"--dry-run", .flag = &r.dry_run},
         {"--yes", .flag = &r.is_sure},
         HF_FENCE_OPTIONS(&r.options),

@@ -118,7 +118,6 @@ int hf_tool_rebalance(struct hf_tool *tool, int argc, char **argv)
         {"--shards", .number = &n_shards, .low = 1, .high = HF_SHARDS_MAX},
         {"--votes-to", .needs = "names of machines", .take = take_machines, .data = votes_to},
         {"--lost", .needs = "names of machines", .take = take_machines, .data = lost},
-        {.name = "--supersede"}, /* of release 0.6.0; every recovery does that */
         RUN_OPTIONS(o, without),
         {0}};
     int code;
