@@ -111,9 +111,9 @@ def test_a_push_that_rebuilds_a_table_keeps_the_rows_that_refer_to_it():
             assert node.call("SQL.EXEC", "INSERT INTO users(id) VALUES (2) RETURNING name")[3] == [[b"new"]], push
             assert node.call("SQL.QUERY", "SELECT * FROM posts")[3] == [[1, 1], [2, 1]], push
             assert node.call("SQL.DATABASE", "DISMISS", "default", "capture") == 1, "the lost trigger has a notice"
-            node.call("SQL.EXEC", "DROP TABLE users")
+            node.call("SQL.EXEC", "DELETE FROM users")
             assert node.call("SQL.QUERY", "SELECT * FROM posts")[3] == []
-            node.call("SQL.EXEC", "DROP TABLE posts")
+            node.call("SQL.EXEC", "DROP TABLE posts; DROP TABLE users")
 
 
 class Native:

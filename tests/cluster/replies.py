@@ -67,14 +67,14 @@ def answer(conn, *words):
     return conn.read()
 
 
-def multi(conn, *commands):
+def in_multi(conn, *commands):
     conn.call("MULTI")
     for words in commands:
         conn.call(*words)
     return answer(conn, "EXEC")
 
 
-def counted(commands):
+def txn_branch(commands):
     return [len(commands), *(word for words in commands for word in (len(words), *words))]
 
 

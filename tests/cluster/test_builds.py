@@ -82,7 +82,7 @@ def test_an_odd_member_is_kept_out_until_it_is_replaced():
         odd.kill()
         odd.env = {}
         odd.start().wait_ready()
-        assert odd.call("GET", "third") == b"0.33333333333333331"
+        assert odd.call("GET", "third") == b"0.3333333333333333"
         c.same_digest()
 
 

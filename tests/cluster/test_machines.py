@@ -104,7 +104,7 @@ def test_restore_with_the_old_settings():
         assert you.on(B, "holdfast cli GET greeting") == "hello"
 
         # Its `join` names no other machine, and it must not start a cluster of its own.
-        you.on(A, "systemctl stop holdfast\nrm -r /var/lib/holdfast\nsystemctl start holdfast")
+        you.on(A, "systemctl stop holdfast\nrm -r /var/lib/holdfast*\nsystemctl start holdfast")
         wait_for("its refusal", lambda: "no member is known" in you.attempt(A, "cat /var/lib/log"))
         you.on(A, "systemctl stop holdfast\n"
                   f"holdfast repair --dir /var/lib/holdfast --from-peers --yes --name 1 --join {B}:17379\n"

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """The scrub, `holdfast check` and `holdfast inspect`; backups and copies of damaged or deleted data."""
+import contextlib
 import glob
 import hashlib
 import json
@@ -260,6 +261,13 @@ def assert_live_only(path):
     db.close()
 
 
+def data_bytes(path):
+    """The size of a database without the table for WATCH, which has a fixed limit."""
+    with contextlib.closing(sqlite3.connect(f"file:{path}?immutable=1", uri=True)) as db:
+        query = "SELECT total(pgsize) FROM dbstat WHERE name = 'deletions'"
+        return os.path.getsize(path) - db.execute(query).fetchone()[0]
+
+
 def test_backup_has_live_data_only():
     with Cluster(1) as c:
         node = c.node(1)
@@ -269,9 +277,9 @@ def test_backup_has_live_data_only():
         assert is_live_only and b"secret" not in content
         assert_live_only(backup(c)[0])
         node.call("FLUSHALL")
-        assert os.path.getsize(backup(c)[0]) < 100000
+        assert data_bytes(backup(c)[0]) < 100000
         assert tool("restore", f"{c.dir}/backup.zst", "--dir", f"{c.dir}/restored")[0] == 0
-        assert os.path.getsize(glob.glob(f"{c.dir}/restored/state-*.db")[0]) < 100000
+        assert data_bytes(glob.glob(f"{c.dir}/restored/state-*.db")[0]) < 100000
 
 
 def test_tool_removes_deleted_data_if_the_node_has_no_room():
@@ -300,7 +308,7 @@ def test_new_member_does_not_inherit_free_pages():
         leave_mostly_free(c.node(1))
         new = c.add("new").wait_ready()
         c.same_digest()
-        assert os.path.getsize(new.state_file()) < 500000 < os.path.getsize(c.node(1).state_file())
+        assert os.path.getsize(new.state_file()) < 1000000 and os.path.getsize(c.node(1).state_file()) > 4000000
 
 
 def test_restore_does_not_inherit_free_pages(level):

@@ -79,7 +79,7 @@ def test_names_ipv6_and_tls():
         assert "the node has started" in shell.run(pasted(said).splitlines()[0])
         assert shell.run("until holdfast cli GET greeting; do sleep 0.1; done 2>/dev/null") == "hello"
         # After this crash, the key is usually only in the journal.
-        shell.run("""ssh 10.0.0.2 'systemctl stop holdfast; rm -r /var/lib/holdfast
+        shell.run("""ssh 10.0.0.2 'systemctl stop holdfast; rm -r /var/lib/holdfast*
             printf "quoting redis\\ncommit-interval 60000\\n" >/etc/holdfast.conf; systemctl start holdfast
             until holdfast cli SET mine 1; do sleep 0.1; done; kill -9 $(cat /var/lib/pid); systemctl stop holdfast'""")
         answer = shell.run(pasted(said).splitlines()[1])

@@ -10,7 +10,7 @@ from archives import Directory, moment, start_archive, wait_archived
 from harness import HOLDFASTD, Cluster, ReplyError, at, run_tests, tool, wait_for
 from hrana_wire import Stream, refusal
 from releases import old_server
-from replies import aborts, answer, counted, multi, new_user, rows, subscribe
+from replies import aborts, answer, in_multi, new_user, rows, subscribe, txn_branch
 
 
 def fails(conn, prefix, *words):
@@ -20,11 +20,11 @@ def fails(conn, prefix, *words):
 
 
 def txn(condition, then, otherwise=()):
-    return ("HF.TXN", "IF", 1, *condition, "THEN", *counted(then), "ELSE", *counted(otherwise))
+    return ("HF.TXN", "IF", 1, *condition, "THEN", *txn_branch(then), "ELSE", *txn_branch(otherwise))
 
 
 def atomic(*commands):
-    return ("HF.TXN", "ATOMIC", "THEN", *counted(commands))
+    return ("HF.TXN", "ATOMIC", "THEN", *txn_branch(commands))
 
 
 def command(*words):
@@ -48,16 +48,16 @@ def check_replies(c, conn):
 
 def check_multi(c, conn):
     other = c.leader().conn()
-    replies = multi(conn, ("SQL.EXEC", "CREATE TABLE t(id INTEGER PRIMARY KEY, v UNIQUE)"), ("SELECT", 2),
-                    ("SQL.EXEC", "INSERT INTO t VALUES (7, 'a')"), ("INCR", "n"), ("SELECT", 0),
+    replies = in_multi(conn, ("SQL.EXEC", "CREATE TABLE t(id INTEGER PRIMARY KEY, v UNIQUE)"), ("SELECT", 2),
+                       ("SQL.EXEC", "INSERT INTO t VALUES (7, 'a')"), ("INCR", "n"), ("SELECT", 0),
                     ("SQL.QUERY", "SELECT last_insert_rowid(), v FROM t"))
     assert replies[3] == 1 and replies[5][3] == [[7, b"a"]], replies
     for name, statement, error in (("sql.exec", "INSERT INTO t(v) VALUES ('a')", "SQLITE_CONSTRAINT"),
                                    ("sql.exec", "BEGIN", "ERR"), ("sql.query", "DELETE FROM t", "SQLITE_READONLY")):
-        aborts(multi(conn, ("SQL.EXEC", "INSERT INTO t(v) VALUES ('b')"), (name, statement)), 2, name, error)
+        aborts(in_multi(conn, ("SQL.EXEC", "INSERT INTO t(v) VALUES ('b')"), (name, statement)), 2, name, error)
     conn.call("WATCH", "w")
     other.call("SET", "w", 1)
-    assert multi(conn, ("SQL.EXEC", "INSERT INTO t(v) VALUES ('watched')"), ("SET", "w", 2)) is None
+    assert in_multi(conn, ("SQL.EXEC", "INSERT INTO t(v) VALUES ('watched')"), ("SET", "w", 2)) is None
     token = conn.call("HF.LOCK", "lock", 600000)
     fails(conn, "FENCED", "HF.FENCED", "lock", token + 1, "SQL.EXEC", "INSERT INTO t(v) VALUES ('fenced')")
     assert conn.call("HF.FENCED", "lock", token, "SQL.QUERY", "SELECT v FROM t")[3] == [[b"a"]]
@@ -67,12 +67,12 @@ def check_multi(c, conn):
         assert conn.call(*once) == other.call(*once)
     assert rows(conn, "SELECT count(*) FROM t") == [[3]]
     fenced = ("HF.FENCED", "lock", token, "SQL.EXEC", "DELETE FROM t")
-    assert "more than 64 combinations" in str(multi(conn, ("SET", "w", 3), *[fenced] * 7))
-    big = multi(conn, ("SQL.EXEC", "INSERT INTO t(v) VALUES (zeroblob(17e6)) RETURNING v"),
-                ("SQL.QUERY", "SELECT count(*) FROM t"))
+    assert "more than 64 combinations" in str(in_multi(conn, ("SET", "w", 3), *[fenced] * 7))
+    big = in_multi(conn, ("SQL.EXEC", "INSERT INTO t(v) VALUES (zeroblob(17e6)) RETURNING v"),
+                   ("SQL.QUERY", "SELECT count(*) FROM t"))
     aborts(big, 1, "sql.exec", "RESPONSE_TOO_LARGE")
     assert rows(conn, "SELECT count(*) FROM t") == [[3]] and conn.call("GET", "w") == b"1"
-    assert multi(conn, ("SQL.EXEC", "INSERT INTO t(v) VALUES (zeroblob(12e5))"))[0][5] == 1
+    assert in_multi(conn, ("SQL.EXEC", "INSERT INTO t(v) VALUES (zeroblob(12e5))"))[0][5] == 1
 
 
 def check_random_nesting(c, conn):
@@ -169,7 +169,7 @@ def check_commands(c, conn):
 
     conn.call("SET", "count", "text")
     assert "INCR in hf_commands" in fails(conn, "ERR value is not an integer", *insert)
-    aborts(multi(conn, insert, ("SQL.QUERY", "SELECT * FROM orders"), ("DEL", "count")), 1, "sql.exec", "ERR value")
+    aborts(in_multi(conn, insert, ("SQL.QUERY", "SELECT * FROM orders"), ("DEL", "count")), 1, "sql.exec", "ERR value")
     assert conn.call("DEL", "count") == 1
     assert rows(conn, "SELECT * FROM orders") == [] and conn.call("EXISTS", "orders", "data") == 0
     fails(conn, "SQLITE_CONSTRAINT", "SQL.EXEC", "INSERT INTO orders VALUES (5, 'a'), (5, 'b')")
@@ -194,14 +194,14 @@ def check_commands(c, conn):
     clerk = c.followers()[0].conn()
     clerk.call("AUTH", "clerk", "secret")
     fails(clerk, "NOPERM", *insert)
-    aborts(multi(clerk, insert), 1, "sql.exec", "NOPERM")
+    aborts(in_multi(clerk, insert), 1, "sql.exec", "NOPERM")
     conn.call("ACL", "SETUSER", "clerk", "~count")
     clerk.call(*insert)
 
     conn.call("CONFIG", "SET", "maxmemory", 1)
     wait_for("the limit", lambda: str(answer(conn, "SET", "w", 1)).startswith("OOM"))
     fails(conn, "OOM", *insert)
-    aborts(multi(conn, insert), 1, "sql.exec", "OOM")
+    aborts(in_multi(conn, insert), 1, "sql.exec", "OOM")
     conn.call(*command("DEL", "data"))
     assert conn.call("SQL.EXEC", "UPDATE orders SET data = 'without commands'")[5] == 2
     assert conn.call("XLEN", "orders") == 2 and conn.call("EXISTS", "data") == 0
@@ -210,7 +210,7 @@ def check_commands(c, conn):
     wait_for("the full disk", lambda: str(answer(conn, "SET", "w", 1)).startswith("NOSPACE"))
     fails(conn, "NOSPACE", *command("SET", "w", 2))
     fails(conn, "NOSPACE", *txn(("ABSENT", "data"), [command("SET", "w", 2)]))
-    assert multi(conn, command("DEL", "w"), ("SQL.EXEC", "DELETE FROM orders"))[1][5] == 2
+    assert in_multi(conn, command("DEL", "w"), ("SQL.EXEC", "DELETE FROM orders"))[1][5] == 2
 
 
 def test_rows_and_keys_change_together():
@@ -241,7 +241,7 @@ def check_nothing_remains(c, conn):
     conn.call("SQL.EXEC", "CREATE TABLE orders(id INTEGER PRIMARY KEY)")
     conn.call("SQL.EXEC", """CREATE TRIGGER tally AFTER INSERT ON orders BEGIN
         INSERT INTO hf_commands VALUES (json_array('INCR', 'count')); END""")
-    assert multi(conn, ATOMIC, order(1), EVENT)[0] == "OK"
+    assert in_multi(conn, ATOMIC, order(1), EVENT)[0] == "OK"
     conn.call("SET", "text", "a")
     token, lease = conn.call("HF.LOCK", "held", 600000), conn.call("HF.LEASE", "GRANT", 600000)
     c.nodes[0].call("GET", "text")  # so that the node has applied the changes above
@@ -263,16 +263,16 @@ def check_nothing_remains(c, conn):
                 "ERR no": ("EVAL", "error('no', 0)", 0), "FENCED": ("HF.FENCED", "held", token, "DEL", "text"),
                 "EXECABORT": ("HF.TXN", "THEN", 2, 2, "INCR", "n", 2, "INCR", "text")}
     for error, words in failures.items():
-        aborts(multi(conn, ATOMIC, *changes, words, order(3)), len(changes) + 2, words[0].lower(), error)
+        aborts(in_multi(conn, ATOMIC, *changes, words, order(3)), len(changes) + 2, words[0].lower(), error)
     assert totals(conn) == (1, 1, 1) and conn.call("HF.TOPIC", "LIST") == [b"events"]
     assert sorted(conn.call("KEYS", "*")) == [b"count", b"held", b"text"] and conn.call("HF.GROUP", "LIST") == []
     assert conn.call("HF.LEASE", "KEEPALIVE", lease) and conn.call("HF.FENCED", "held", token, "GET", "text") == b"a"
     fails(conn, "SQLITE_ERROR no such table", "SQL.QUERY", "SELECT * FROM more")
-    assert multi(watcher, ATOMIC, ("PUBLISH", "c", "first"), ("RPUSH", "queue", "kept")) == ["OK", 1, 1]
+    assert in_multi(watcher, ATOMIC, ("PUBLISH", "c", "first"), ("RPUSH", "queue", "kept")) == ["OK", 1, 1]
     assert listener.read()[-1] == b"first" and waiter.read() == [b"queue", b"kept"]
     watcher.call("WATCH", "text")
     conn.call("APPEND", "text", "b")
-    assert multi(watcher, ATOMIC, order(1)) is None
+    assert in_multi(watcher, ATOMIC, order(1)) is None
 
 
 def check_what_may_be_queued(c, conn):
@@ -283,9 +283,9 @@ def check_what_may_be_queued(c, conn):
         conn.call(*first)
         fails(conn, "ERR", *second)
         fails(conn, "EXECABORT", "EXEC")
-    assert "cannot be undone" in str(multi(conn, ATOMIC, ("FUNCTION", "FLUSH")))
+    assert "cannot be undone" in str(in_multi(conn, ATOMIC, ("FUNCTION", "FLUSH")))
     clerk = new_user(conn, c.nodes[0], "clerk", "+multi", "+exec", "+sql.exec", "+hf.produce", "~table:*", "~topic:*")
-    aborts(multi(clerk, ATOMIC, EVENT, order(2)), 3, "sql.exec", "NOPERM")
+    aborts(in_multi(clerk, ATOMIC, EVENT, order(2)), 3, "sql.exec", "NOPERM")
     assert totals(conn) == (1, 1, 1)
 
 
@@ -297,8 +297,8 @@ def check_wrappers(c, conn):
     aborts(answer(conn, *once[1]), 2, "sql.exec", "SQLITE_CONSTRAINT")
     conn.call("SQL.EXEC", "DELETE FROM orders WHERE id = 2")
     aborts(answer(c.leader().conn(), *once[1]), 2, "sql.exec", "SQLITE_CONSTRAINT")
-    aborts(multi(conn, ("DECR", "count"), atomic(order(2), EVENT, ("INCR", "text"))), 2, "hf.txn", "EXECABORT")
-    assert multi(conn, ("DECR", "count"), order(2))[1][5] == 1 and totals(conn) == (2, 2, 2)
+    aborts(in_multi(conn, ("DECR", "count"), atomic(order(2), EVENT, ("INCR", "text"))), 2, "hf.txn", "EXECABORT")
+    assert in_multi(conn, ("DECR", "count"), order(2))[1][5] == 1 and totals(conn) == (2, 2, 2)
 
 
 def check_demands(c, conn):
@@ -319,8 +319,8 @@ def check_demands(c, conn):
     fails(conn, "SQL_CHANGES", "SQL.EXEC", "CHANGES", 1, "DROP TABLE accounts")
     fails(conn, "SQLITE_CONSTRAINT", "SQL.EXEC", "CHANGES", 2, "INSERT OR FAIL INTO accounts VALUES (3, 0), (4, 0)")
     double = ("SQL.EXEC", "MINCHANGES", 1, "UPDATE accounts SET balance = balance * 2")
-    aborts(multi(conn, double, ("SQL.EXEC", "CHANGES", 0, "DELETE FROM accounts")), 2, "sql.exec", "SQL_CHANGES")
-    assert multi(conn, double)[0][5] == 2
+    aborts(in_multi(conn, double, ("SQL.EXEC", "CHANGES", 0, "DELETE FROM accounts")), 2, "sql.exec", "SQL_CHANGES")
+    assert in_multi(conn, double)[0][5] == 2
     assert rows(conn, "SELECT balance FROM accounts ORDER BY id") == [[12], [10]] and conn.call("GET", "paid") == b"3"
     assert totals(conn) == (2, 2, 2) and rows(conn, "PRAGMA integrity_check") == [[b"ok"]]
 
@@ -335,22 +335,22 @@ def check_above_maxmemory(c, conn):
     assert tool("sql", *at(c.nodes[0]), "DELETE FROM accounts WHERE id = 2")[0] == 0
     assert refusal(stream.sql, "INSERT INTO orders VALUES (3)") == (200, "OOM")
     assert conn.call("HF.ONCE", session, 1, "SQL.EXEC", "DELETE FROM accounts RETURNING id")[3] == [[3]]
-    for words in order(3), grow, ("HF.TXN", "THEN", *counted([order(3)])):
-        assert "failed: OOM" in str(multi(conn, EVENT, delete, ("SQL.EXEC", "DELETE FROM orders"), words))
-        assert "failed: OOM" in fails(conn, "EXECABORT", "HF.TXN", "THEN", *counted([EVENT, words]))
+    for words in order(3), grow, ("HF.TXN", "THEN", *txn_branch([order(3)])):
+        assert "failed: OOM" in str(in_multi(conn, EVENT, delete, ("SQL.EXEC", "DELETE FROM orders"), words))
+        assert "failed: OOM" in fails(conn, "EXECABORT", "HF.TXN", "THEN", *txn_branch([EVENT, words]))
         assert "OOM" in fails(conn, "", "HF.ONCE", session, 3, *words)
-    assert str(multi(conn, delete, grow)).startswith("EXECABORT Transaction discarded because of: OOM")
-    fails(conn, "OOM", "HF.TXN", "THEN", *counted([delete, grow]))
-    aborts(multi(conn, ATOMIC, EVENT, order(3)), 3, "sql.exec", "OOM")
+    assert str(in_multi(conn, delete, grow)).startswith("EXECABORT Transaction discarded because of: OOM")
+    fails(conn, "OOM", "HF.TXN", "THEN", *txn_branch([delete, grow]))
+    aborts(in_multi(conn, ATOMIC, EVENT, order(3)), 3, "sql.exec", "OOM")
     assert totals(conn) == (2, 2, 2) and conn.call("HF.ONCE", session, 2, *delete) == 1
     # Other errors still concern only their command.
-    replies = multi(conn, ("DEL", "held"), ("EVAL", "redis.call('DEL', 'text') error('no')", 0))
+    replies = in_multi(conn, ("DEL", "held"), ("EVAL", "redis.call('DEL', 'text') error('no')", 0))
     assert replies[0] == 1 and isinstance(replies[1], ReplyError) and conn.call("EXISTS", "text"), replies
     conn.call("CONFIG", "SET", "maxmemory", 0, "sql-memory", "16mb")
     wait_for("the end of the limit", lambda: answer(conn, "SET", "w", 1) == "OK")
     assert conn.call("HF.ONCE", session, 3, *atomic(order(3), EVENT))[0] == 1
     large = ("SQL.EXEC", "INSERT INTO accounts VALUES (1, randomblob(5e7))")
-    assert str(multi(conn, EVENT, large)).startswith("SQLITE_NOMEM the request was not executed")
+    assert str(in_multi(conn, EVENT, large)).startswith("SQLITE_NOMEM the request was not executed")
     assert totals(conn) == (3, 3, 3)
 
 
@@ -406,7 +406,7 @@ def test_the_atomic_mode_waits_for_the_end_of_an_upgrade():
         assert tool("transfer", str(new.number), *at(new))[0] == 0
         wait_for("the new leader", lambda: c.leader() is new)
         conn = new_user(new.conn(), new, "clerk", "+@all", "~*")
-        for reply in (multi(conn, ATOMIC, ("INCR", "n")), answer(conn, *atomic(("INCR", "n"))),
+        for reply in (in_multi(conn, ATOMIC, ("INCR", "n")), answer(conn, *atomic(("INCR", "n"))),
                       answer(conn, "SQL.EXEC", "CHANGES", 0, *order(1)[1:])):
             assert "feature level 6" in str(reply), reply
         wait_for("the refusal through the old node",
@@ -415,11 +415,11 @@ def test_the_atomic_mode_waits_for_the_end_of_an_upgrade():
         conn.call("EVAL", "redis.call('SET', 'error', redis.pcall('HF.ATOMIC').err)", 0)
         conn.call("SADD", "lots", *range(1000))
         failing = ("SQL.EXEC", "INSERT INTO hf_commands VALUES (?), (?)", '["SPOP", "lots"]', '["INCR", "lots"]')
-        assert len(multi(conn, failing, ("SPOP", "lots", 5))[1]) == 5  # the old node must pop the same members
+        assert len(in_multi(conn, failing, ("SPOP", "lots", 5))[1]) == 5  # the old node must pop the same members
         conn.call("CONFIG", "SET", "maxmemory", 1)
         wait_for("the limit", lambda: str(answer(conn, "SET", "w", 1)).startswith("OOM"))
         assert tool("sql", *at(new), "INSERT INTO orders VALUES (1)")[0] == 0
-        assert multi(conn, command("INCR", "n"), ("DEL", "n"))[1] == 1  # as the old node applies it
+        assert in_multi(conn, command("INCR", "n"), ("DEL", "n"))[1] == 1  # as the old node applies it
         c.same_digest()
         upgrade(last)
         wait_for("the atomic mode", lambda: last.call(*atomic(order(2))))
@@ -433,7 +433,7 @@ def test_the_archive_restores_tables_to_a_moment():
         conn.call("SQL.EXEC", "INSERT INTO t VALUES ('in the base')")
         start_archive(c, store)
         conn.call("SQL.EXEC", "INSERT INTO t VALUES (randomblob(12e5))")
-        multi(conn, ("SQL.EXEC", "INSERT INTO t VALUES (random())"), command("SET", "k", "v"))
+        in_multi(conn, ("SQL.EXEC", "INSERT INTO t VALUES (random())"), command("SET", "k", "v"))
         index, digest = moment(c.leader())
         conn.call("SQL.EXEC", "DROP TABLE t")
         last = wait_archived(c)

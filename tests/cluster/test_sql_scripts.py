@@ -7,7 +7,7 @@ from archives import Directory, start_archive, wait_archived
 from harness import HOLDFASTD, Cluster, at, run_tests, tool, wait_for
 from hrana_wire import Stream, execute
 from releases import level, old_server
-from replies import aborts, error_of, multi, new_user, outcome, pipeline, rows
+from replies import aborts, error_of, in_multi, new_user, outcome, pipeline, rows
 from shards import Sharded
 
 INCR = "return redis.call('INCR', KEYS[1])"
@@ -87,8 +87,8 @@ def check_budgets(conn):
     slow = ("EVAL", "for i = 1, 400000 do end", 0)
     assert all(isinstance(reply, list) for reply in pipeline(conn, *[insert(slow, slow)] * 5))
     undone(conn, TOO_LONG, slow, slow, slow)
-    aborts(multi(conn, *[insert(slow)] * 3), 3, "sql.exec", TOO_LONG)
-    assert len(multi(conn, *[insert(slow)] * 2, slow)) == 3
+    aborts(in_multi(conn, *[insert(slow)] * 3), 3, "sql.exec", TOO_LONG)
+    assert len(in_multi(conn, *[insert(slow)] * 2, slow)) == 3
     undone(conn, TOO_LONG, *[("EVAL", "return", 0)] * 1000)
     conn.call("FUNCTION", "LOAD", f"#!lua name=slow\n{slow[1]} redis.register_function('g', function() end)")
     undone(conn, TOO_LONG, *[("FCALL", "g", 0)] * 4)

@@ -179,7 +179,7 @@ def test_subcommands_select_a_database():
 
 def position_of(node, database, text):
     lines = map(json.loads, run(node, "log", "--sql-database", database, "--json", "-q").splitlines())
-    return next(line["position"] for line in lines if text in " ".join(line["command"]))
+    return next(line["position"] for line in lines if text in " ".join(map(str, line["command"])))
 
 
 def check_log(node):

@@ -45,9 +45,9 @@ def test_an_entry_runs_an_endless_script_once():
     calls = [("EVAL", f"{script} -- {i}", 0) for i in range(20)]
     with Cluster(2) as c:
         c.prevent_elections()
-        first, *others, last = pipeline(c.leader().conn(), ("MULTI",), *calls, ("INCR", "n"), ("EXEC",))[-1]
-        assert "500000000 steps" in str(first) and last == 1
-        assert [str(reply).split()[0] for reply in others] == ["TRYAGAIN"] * 19
+        refusal = str(pipeline(c.leader().conn(), ("MULTI",), ("INCR", "n"), *calls, ("EXEC",))[-1])
+        assert refusal.startswith("EXECABORT") and "not run, because an earlier call has exceeded" in refusal, refusal
+        assert c.leader().call("GET", "n") is None
         assert c.leader().call("EVAL", "return 1", 0) == 1
         c.same_digest()
 

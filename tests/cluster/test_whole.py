@@ -5,7 +5,7 @@ import re
 
 from harness import HOLDFASTD, Cluster, ReplyError, at, run_tests, tool, wait_for
 from releases import LAST_LEVEL, finalize, level, old_server
-from replies import aborts, answer, counted, multi, rows
+from replies import aborts, answer, in_multi, rows, txn_branch
 
 COUNT, WRONG = ("INCR", "count"), ("INCR", "text")
 RECORD, ROW = ("HF.PRODUCE", "events", "VALUE", "v"), ("SQL.EXEC", "INSERT INTO t VALUES (1)")
@@ -32,31 +32,31 @@ def script(text):
 def check_transactions(conn, token):
     own_writes = (ROW, RECORD, ("HF.GROUP", "COMMIT", "g", "events", 0, 0), ("HF.FENCED", "lock", token, *COUNT),
                   ("HF.CAS", "new", "VERSION", 0, 1), ("HF.LOCK", "new", 1000), ("HF.UNLOCK", "lock", token),
-                  ("HF.TXN", "THEN", *counted([COUNT])), script(PRODUCE))
+                  ("HF.TXN", "THEN", *txn_branch([COUNT])), script(PRODUCE))
     for write in own_writes:
-        aborts(multi(conn, COUNT, write, ("PING",), WRONG), 4, "incr", "ERR value")
-        aborts(multi(conn, ("LLEN", "text"), COUNT, WRONG, write), 1, "llen", "WRONGTYPE")
-        aborts(multi(conn, ("SELECT", 0), WRONG, ("SELECT", 1), write), 2, "incr", "ERR value")
-        aborts(answer(conn, "HF.TXN", "THEN", *counted([write, COUNT, WRONG])), 3, "incr", "ERR value")
-    aborts(multi(conn, COUNT, ("SQL.EXEC", "INSERT INTO t VALUES (-1)"), RECORD), 2, "sql.exec", "SQLITE_CONSTRAINT")
-    aborts(multi(conn, COUNT, ("HF.FENCED", "lock", token + 1, *ROW)), 2, "hf.fenced", "FENCED")
-    aborts(multi(conn, RECORD, ("SET", "k", "v", "EX", 0)), 2, "set", "ERR invalid expire")
-    plain = "THEN", *counted([COUNT, WRONG])
+        aborts(in_multi(conn, COUNT, write, ("PING",), WRONG), 4, "incr", "ERR value")
+        aborts(in_multi(conn, ("LLEN", "text"), COUNT, WRONG, write), 1, "llen", "WRONGTYPE")
+        aborts(in_multi(conn, ("SELECT", 0), WRONG, ("SELECT", 1), write), 2, "incr", "ERR value")
+        aborts(answer(conn, "HF.TXN", "THEN", *txn_branch([write, COUNT, WRONG])), 3, "incr", "ERR value")
+    aborts(in_multi(conn, COUNT, ("SQL.EXEC", "INSERT INTO t VALUES (-1)"), RECORD), 2, "sql.exec", "SQLITE_CONSTRAINT")
+    aborts(in_multi(conn, COUNT, ("HF.FENCED", "lock", token + 1, *ROW)), 2, "hf.fenced", "FENCED")
+    aborts(in_multi(conn, RECORD, ("SET", "k", "v", "EX", 0)), 2, "set", "ERR invalid expire")
+    plain = "THEN", *txn_branch([COUNT, WRONG])
     for words in (("HF.TXN", "IF", 1, "LOCK", "lock", token, *plain), ("HF.FENCED", "lock", token, "HF.TXN", *plain),
-                  ("HF.TXN", *plain, "ELSE", *counted([RECORD]))):
+                  ("HF.TXN", *plain, "ELSE", *txn_branch([RECORD]))):
         aborts(answer(conn, *words), 2, "incr", "ERR value")
     for commands in (RECORD, ("SELECT", 16)), (("CLIENT", "SETNAME", "a b"), RECORD):
         conn.call("MULTI")
         conn.call(*commands[0])
         assert isinstance(answer(conn, *commands[1]), ReplyError) and str(answer(conn, "EXEC")).startswith("EXECABORT")
-    assert "cannot be undone" in str(multi(conn, RECORD, ("FUNCTION", "FLUSH")))
+    assert "cannot be undone" in str(in_multi(conn, RECORD, ("FUNCTION", "FLUSH")))
     assert totals(conn) == (0, 0, 0) and conn.call("EXISTS", "lock", "new") == 1
     assert conn.call("HF.GROUP", "OFFSET", "g", "events", 0) is None
 
-    assert multi(conn, COUNT, RECORD) == [1, [0, 0]], "the replies are those of the client's commands"
-    assert multi(conn, ("HF.ATOMIC",), COUNT, RECORD) == ["OK", 2, [0, 1]]
-    assert conn.call("HF.TXN", "THEN", *counted([("HF.ATOMIC",), RECORD]))[1] == ["OK", [0, 2]]
-    replies = multi(conn, COUNT, ("SQL.QUERY", "SELECT 1"), ("HF.GETV", "text"), script(INCR), WRONG)
+    assert in_multi(conn, COUNT, RECORD) == [1, [0, 0]], "the replies are those of the client's commands"
+    assert in_multi(conn, ("HF.ATOMIC",), COUNT, RECORD) == ["OK", 2, [0, 1]]
+    assert conn.call("HF.TXN", "THEN", *txn_branch([("HF.ATOMIC",), RECORD]))[1] == ["OK", [0, 2]]
+    replies = in_multi(conn, COUNT, ("SQL.QUERY", "SELECT 1"), ("HF.GETV", "text"), script(INCR), WRONG)
     assert isinstance(replies[4], ReplyError) and totals(conn) == (4, 3, 0), replies
     assert isinstance(conn.call("HF.TXN", *plain)[1][1], ReplyError) and totals(conn) == (5, 3, 0)
     conn.call("DEL", "count")
@@ -80,8 +80,8 @@ def check_scripts(conn, token):
                   ("HF.ONCE", session, 1, *script(INCR + DENY)), ("HF.FENCED", "lock", token, *script(INCR + DENY)),
                   ("SQL.EXEC", "INSERT INTO hf_commands(arg1, arg2, arg3) VALUES ('EVAL', ?, 0)", INCR + DENY)):
         assert adds(words) == (0, 0, 0), words
-    assert str(multi(conn, script(INCR + DENY), COUNT)[0]).startswith("DENIED") and totals(conn)[0] == 7
-    aborts(multi(conn, ("HF.ATOMIC",), script(INCR + DENY)), 2, "eval", "DENIED")
+    assert str(in_multi(conn, script(INCR + DENY), COUNT)[0]).startswith("DENIED") and totals(conn)[0] == 7
+    aborts(in_multi(conn, ("HF.ATOMIC",), script(INCR + DENY)), 2, "eval", "DENIED")
     assert totals(conn)[0] == 7
 
 
@@ -125,14 +125,14 @@ def test_the_rules_begin_when_the_upgrade_is_finalized():
         node.binary = HOLDFASTD
         conn = node.start().wait_ready().conn()
 
-        assert len(multi(conn, RECORD, WRONG)) == 2 and isinstance(answer(conn, *script(INCR + DENY)), ReplyError)
+        assert len(in_multi(conn, RECORD, WRONG)) == 2 and isinstance(answer(conn, *script(INCR + DENY)), ReplyError)
         assert totals(conn) == (0, 1, 0)
         code, _, errors = tool("upgrade", "finalize", *at(node))
         assert code != 0 and level(node) == LAST_LEVEL and "raise the error" in errors and "\x1b" not in errors, errors
         found = set(re.findall(r"warning: the (.*) may return an error, in line (\d+)", errors))
         assert len(found) == 3 and found > {(f"script {listed}", "2"), ("library l of tenant acme", "2")}, errors
         finalize([node])
-        aborts(multi(conn, RECORD, WRONG), 2, "incr", "ERR")
+        aborts(in_multi(conn, RECORD, WRONG), 2, "incr", "ERR")
         assert isinstance(answer(conn, *script(INCR + DENY)), ReplyError)
         node.kill()
         assert totals(node.start().wait_ready().conn()) == (1, 1, 0)

@@ -10,8 +10,7 @@
 #define LIST_OPS     48u
 #define ROW_ACCOUNTS 8u /* the others are keys, except for the last */
 /* Its balance is the number of records in the topic plus a row, which counts what was withdrawn. */
-#define TOPIC_ACCOUNT   (HJ_ACCOUNTS - 1)
-#define RESTORED_OFFSET INT64_C(1000000000000) /* of the first record after a restore */
+#define TOPIC_ACCOUNT (HJ_ACCOUNTS - 1)
 
 /* ---- requests ---- */
 
@@ -257,15 +256,18 @@ static bool is_key_account(unsigned account)
     return account >= ROW_ACCOUNTS && account != TOPIC_ACCOUNT;
 }
 
-/* The first read of a restored cluster precedes all its records, and so finds the end before the gap. */
-static int64_t count_records(struct hj_shared *s, int64_t end)
+/* A restore leaves a gap in the offsets, which is the last field of a partition. */
+static int64_t count_records(const redisReply *partition)
 {
-    if (s->is_first_read)
-        hj_set_recent(s, 0, end);
-    return end >= RESTORED_OFFSET && hj_recent(s, 0) != HJ_NIL ? end - RESTORED_OFFSET + hj_recent(s, 0) : end;
+    const redisReply *gaps = partition->element[partition->elements - 1];
+    int64_t n = hj_number_of(partition->element[7]);
+
+    for (size_t i = 0; gaps->type == REDIS_REPLY_ARRAY && i < gaps->elements; i++)
+        n -= hj_number_of(gaps->element[i]->element[1]) - hj_number_of(gaps->element[i]->element[0]);
+    return n;
 }
 
-static enum hj_fate answer_balances(struct hj_shared *s, struct hj_client *c, uint32_t op)
+static enum hj_fate answer_balances(struct hj_client *c, uint32_t op)
 {
     const redisReply *rows = rows_of(c->reply->element[0]), *keys = c->reply->element[1];
     const redisReply *partitions = c->reply->element[2];
@@ -282,7 +284,7 @@ static enum hj_fate answer_balances(struct hj_shared *s, struct hj_client *c, ui
         if (is_key_account(i) && balance == HJ_NIL)
             balance = 0;
         if (i == TOPIC_ACCOUNT)
-            balance += count_records(s, hj_number_of(partitions->element[0]->element[7]));
+            balance += count_records(partitions->element[0]);
         hj_answer_mop(&c->recorder->h, op, i, &balance, 1);
     }
     pthread_mutex_unlock(&c->recorder->lock);
@@ -298,6 +300,7 @@ void hj_read_ledger(struct hj_shared *s, struct hj_client *c)
     enum hj_fate fate;
     uint32_t op;
 
+    (void)s;
     hj_sql_add(&t, "SELECT balance FROM \"ledger%s\" ORDER BY id", tag);
     hf_buf_printf(&text, "MULTI\nSQL.QUERY");
     put_statement(&text, hj_sql_database(c), t.statements[0]);
@@ -310,7 +313,7 @@ void hj_read_ledger(struct hj_shared *s, struct hj_client *c)
     hf_buf_printf(&text, "\nHF.TOPIC OFFSETS ledger%s\nEXEC", topic_suffix(c));
     op = hj_begin_txn(c, HJ_BALANCES, NULL, m, HJ_ACCOUNTS);
     fate = check_exec(c, ask_text(c, &text), 3);
-    hj_end(c, op, fate == HJ_FATE_REPLY ? answer_balances(s, c, op) : fate, HJ_NIL, HJ_NIL);
+    hj_end(c, op, fate == HJ_FATE_REPLY ? answer_balances(c, op) : fate, HJ_NIL, HJ_NIL);
 }
 
 static void add_posting(struct hj_sql *t, const struct hj_client *c, unsigned account, int64_t amount)

@@ -55,6 +55,17 @@ struct hf_audit {
 
 /* The linker's --wrap gives no way to hand anything along, and a process runs one seed at a time. */
 static struct sim *listening;
+static struct hf_prng salts;
+
+int __wrap_RAND_bytes(unsigned char *bytes, int n);
+
+/* The salts of encrypted objects must follow from the seed too. */
+int __wrap_RAND_bytes(unsigned char *bytes, int n)
+{
+    for (int i = 0; i < n; i++)
+        bytes[i] = (unsigned char)hf_prng_next(&salts);
+    return 1;
+}
 
 /* ---- entries ------------------------------------------------------------------------------------------ */
 
@@ -769,6 +780,7 @@ void hf_sim_audit_begin(struct sim *s)
 {
     s->audit = hf_calloc(1, sizeof *s->audit);
     listening = s;
+    hf_prng_seed(&salts, s->seed);
 }
 
 void hf_sim_audit_deafen(void)

@@ -26,7 +26,8 @@ hf_sim_dep = declare_dependency(link_with: hf_sim_lib, include_directories: [inc
     '-Wl,--wrap=hf_consensus_tell_clock', '-Wl,--wrap=hf_state_read', '-Wl,--wrap=hf_store_put',
     '-Wl,--wrap=hf_snapshots_send', '-Wl,--wrap=hf_members_open', '-Wl,--wrap=hf_members_close',
     '-Wl,--wrap=hf_common_end_entry', '-Wl,--wrap=hf_dispatch_finish', '-Wl,--wrap=hf_snapshots_take',
-    '-Wl,--wrap=hf_healer_keep_disputed', '-Wl,--wrap=hf_proxy_send', '-Wl,--wrap=hf_proxy_on_link_down'],
+    '-Wl,--wrap=hf_healer_keep_disputed', '-Wl,--wrap=hf_proxy_send', '-Wl,--wrap=hf_proxy_on_link_down',
+    '-Wl,--wrap=RAND_bytes'],
   dependencies: hf_sim_deps)
 # Sanitizers have a heap of their own.
 sim_heap = get_option('b_sanitize') == 'none' ? files('heap.c') : []

@@ -791,11 +791,11 @@ static bool parse_number(struct hf_slice text, struct hf_decimal *number)
 }
 
 /* As bytes, a balance of 99 would exceed 100. */
-static int order_of(struct hf_store *store, struct hf_string *string, uint8_t sign, struct hf_slice value)
+static int order_of(struct hf_store *store, struct hf_string *string, bool by_value, struct hf_slice value)
 {
     struct hf_decimal stored, given;
 
-    if ((sign == '<' || sign == '>') && hf_store_level(store) >= HF_LEVEL_NUMBERS && parse_number(value, &given) &&
+    if (by_value && parse_number(value, &given) &&
         parse_number(hf_store_read_start(store, string, HF_DECIMAL_INPUT_MAX + 1), &stored))
         return hf_decimal_compare(&stored, &given);
     return hf_slice_cmp(hf_store_read_start(store, string, value.len + 1), value);
@@ -805,6 +805,7 @@ static bool apply_compare(struct hf_apply_ctx *cx, struct hf_reader *in)
 {
     uint8_t kind = hf_read_u8(in);
     uint8_t sign = kind == COMPARE_VERSION || kind == COMPARE_VALUE ? hf_read_u8(in) : 0;
+    bool by_value = (sign == '<' || sign == '>') && hf_store_level(cx->store) >= HF_LEVEL_NUMBERS;
     struct hf_slice key = hf_read_slice(in), value;
     struct hf_string string;
     struct hf_row row;
@@ -821,7 +822,7 @@ static bool apply_compare(struct hf_apply_ctx *cx, struct hf_reader *in)
             (void)is_met(sign, 0, in);
             return false;
         }
-        return is_met(sign, order_of(cx->store, &string, sign, value), in);
+        return is_met(sign, order_of(cx->store, &string, by_value, value), in);
     case COMPARE_EXISTS:
         return hf_store_peek(cx->store, key, &row);
     case COMPARE_ABSENT:
