@@ -113,7 +113,8 @@ def test_a_push_that_rebuilds_a_table_keeps_the_rows_that_refer_to_it():
             assert node.call("SQL.DATABASE", "DISMISS", "default", "capture") == 1, "the lost trigger has a notice"
             node.call("SQL.EXEC", "DELETE FROM users")
             assert node.call("SQL.QUERY", "SELECT * FROM posts")[3] == []
-            node.call("SQL.EXEC", "DROP TABLE posts; DROP TABLE users")
+            node.call("SQL.EXEC", "DROP TABLE users")
+            node.call("SQL.EXEC", "DROP TABLE posts")
 
 
 class Native:
