@@ -14,9 +14,10 @@ defect("steps-are-counted-after-the-excess", "R820", "the count of a refused req
         "meter_is_spent(s) && !$steps-are-counted-after-the-excess ? m->limit_steps + 1"),
        case="property_meter apply_to_both")
 
-defect("upgrade-limits-work", "R821", "an upgraded cluster gives its tenants the default limit of steps",
-       ("src/machine/types/setting.c", "present < HF_LEVEL_WORK)", "present < HF_LEVEL_WORK && !$upgrade-limits-work)"),
-       case="cluster/work test_an_upgraded_cluster_refuses_nothing_new_until_a_limit_is_set")
+defect("waivers-outlast-the-upgrade", "R821", "a finalized cluster has no limits on the work and memory of a request",
+       ("src/machine/types/setting.c", "if (level >= HF_LEVEL_NO_WAIVERS)",
+        "if (level >= HF_LEVEL_NO_WAIVERS && !$waivers-outlast-the-upgrade)"),
+       case="cluster/fixtures test_finalize_ends_the_waivers")
 
 defect("each-call-of-an-entry-has-a-budget", "R822", "every request of an entry may take the whole limit of steps",
        (BUDGET, "if (steps >= NOTED_STEPS_MIN)",

@@ -78,6 +78,16 @@ bool hf_budget_is_waived(struct hf_store *s)
            hf_slice_eq(value, hf_slice_str(HF_BUDGET_WAIVED));
 }
 
+void hf_budget_end_waivers(struct hf_store *s)
+{
+    struct hf_slice none = {0};
+
+    if (hf_budget_is_waived(s))
+        hf_store_setting_put(s, hf_slice_str(HF_SETTING_BUDGET_DEFAULT), none);
+    if (hf_store_setting_get(s, hf_slice_str(HF_SETTING_STEPS_WAIVED), &(struct hf_slice){0}))
+        hf_store_setting_put(s, hf_slice_str(HF_SETTING_STEPS_WAIVED), none);
+}
+
 void hf_budget_end(struct hf_budget *b)
 {
     HF_INVARIANT(!b->is_in_request && b->steps == 0); /* otherwise later requests have run without their limits */

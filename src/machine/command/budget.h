@@ -21,7 +21,7 @@
 #define HF_ERR_BUDGET             "ERR the request needs more memory than apply-memory allows"
 
 #define HF_SETTING_STEPS           "config.apply-steps"
-#define HF_SETTING_STEPS_WAIVED    "apply.steps-waived" /* the cluster is older than HF_LEVEL_WORK (R821) */
+#define HF_SETTING_STEPS_WAIVED    "apply.steps-waived" /* an upgraded cluster, until HF_LEVEL_NO_WAIVERS */
 #define HF_METRIC_STEPS_LIMIT      "apply_steps_limit"
 #define HF_METRIC_STEPS_LIMIT_HELP "The limit on the work of a request for tenants without max-steps; 0 = none"
 #define HF_ERR_STEPS               "ERR the request takes more steps than "
@@ -30,7 +30,7 @@
 #define HF_STEPS_MIN        5000000u
 #define HF_STEPS_MAX        UINT64_C(1000000000000)
 
-/* The default of an upgraded cluster, in which requests keep the limits of the earlier release (R779). */
+/* The default that releases 0.5.0 and 0.6.0 have recorded in an upgraded cluster: no limit. */
 #define HF_BUDGET_WAIVED "none"
 
 #define HF_ENTRY_WEIGHT_MAX (32u << 20) /* unless the entry has only one request */
@@ -87,6 +87,8 @@ void hf_budget_follow(struct hf_budget_settings *s, struct hf_slice name, struct
 /* The budget for the next entry. */
 struct hf_budget hf_budget_of(struct hf_store *s);
 bool hf_budget_is_waived(struct hf_store *s);
+/* Gives an upgraded cluster the limits of a new one. The leader then records the default of apply-memory. */
+void hf_budget_end_waivers(struct hf_store *s);
 /* Call after the last request of the entry. */
 void hf_budget_end(struct hf_budget *b);
 /* Returns the limit on the steps of a request in this realm, which may be the root; 0 = none. */

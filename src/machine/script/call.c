@@ -383,7 +383,7 @@ static uint64_t find_memory(struct hf_store *store)
                : SCRIPT_MEMORY_DEFAULT;
 }
 
-/* For a script without a meter of steps: below HF_LEVEL_WORK, in an upgraded cluster, or in a read that pauses. */
+/* For a script without a meter of steps: below HF_LEVEL_WORK, under a waiver, or in a read that pauses. */
 static uint64_t tenant_steps(const struct world *w)
 {
     uint64_t steps = w->is_in_entry ? 0 : hf_budget_steps(w->store, hf_store_entered(w->store));

@@ -110,7 +110,9 @@ static void apply_level(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     hf_apply_payload_end(in, HF_COMMAND_LEVEL);
     if (hf_store_setting_get(cx->store, hf_slice_str(level_name), &value) && !hf_parse_int64(value, &present))
         present = 1;
-    if (level >= HF_LEVEL_WORK && present > HF_LEVEL_FIRST && present < HF_LEVEL_WORK)
+    if (level >= HF_LEVEL_NO_WAIVERS)
+        hf_budget_end_waivers(cx->store);
+    else if (level >= HF_LEVEL_WORK && present > HF_LEVEL_FIRST && present < HF_LEVEL_WORK)
         hf_store_setting_put(cx->store, hf_slice_str(HF_SETTING_STEPS_WAIVED), hf_slice_str("yes"));
     if (level > present) {
         snprintf(text, sizeof text, "%" PRIu32, level);

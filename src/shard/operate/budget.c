@@ -13,7 +13,7 @@ void hf_operate_budget_on_setting(struct hf_operator *o, struct hf_slice name, s
     hf_budget_follow(&o->budget.settings, name, value);
     if (o->budget.settings.is_waived && !was_waived)
         HF_LOG_WARN("operate", "this upgraded cluster does not limit the memory of a request, which can end all nodes",
-                    "remedy=\"%s\"", "CONFIG SET apply-memory 0 enables the default limit");
+                    "remedy=\"%s\"", "holdfast upgrade finalize enables the default limit");
     hf_gauge_set(o->budget.gauge, (int64_t)o->budget.settings.bytes);
     hf_gauge_set(o->budget.steps_gauge, (int64_t)o->budget.settings.steps);
 }
@@ -25,13 +25,11 @@ static void on_recorded(struct hf_propose_req *req, enum hf_fate fate, struct hf
     ((struct hf_operator *)req->data)->budget.is_recording = false;
 }
 
-/* A new cluster rises from level 1. */
-static bool keeps_earlier_limits(struct hf_operator *o)
+/* Release 0.6.0 ends the waiver of an upgraded cluster with the setting or the first tenant, and `finalize` always. */
+static bool is_waived(struct hf_operator *o, uint32_t level)
 {
-    uint32_t level = hf_state_level(o->state);
-    bool is_upgrading = level > 1 && level < HF_LEVEL_BUDGET;
-
-    return (o->budget.settings.is_waived || is_upgrading) && hf_operate_known_value(o, "apply-memory").len == 0 &&
+    return o->budget.settings.is_waived && level < HF_LEVEL_NO_WAIVERS &&
+           hf_operate_known_value(o, "apply-memory").len == 0 &&
            (o->config.rights == NULL || hf_tenants_count(o->config.rights) == 0);
 }
 
@@ -46,18 +44,13 @@ void hf_operate_budget_record(struct hf_operator *o)
     struct hf_slice words[] = {hf_slice_str(HF_COMMAND_SETTING), hf_slice_str(HF_SETTING_BUDGET_DEFAULT),
                                hf_slice(text, hf_format_int64(text, (int64_t)bytes))};
 
-    if (o->budget.is_recording || level < HF_LEVEL_BUDGET || bytes == 0 || bytes == recorded)
+    if (o->budget.is_recording || level < HF_LEVEL_FLOOR || bytes == 0 || bytes == recorded || is_waived(o, level))
         return;
     /* The first value directly follows the command that raises the level. Others need the current record. */
     if (!o->is_raising && (own_index == 0 || hf_state_applied_index(o->state) < own_index))
         return;
     if (!is_complete && recorded != 0 && bytes > recorded) /* the smallest member may be down (R372) */
         return;
-    if (keeps_earlier_limits(o)) {
-        if (o->budget.settings.is_waived)
-            return;
-        words[2] = hf_slice_str(HF_BUDGET_WAIVED);
-    }
     o->budget.write = (struct hf_propose_req){.data = o, .cb = on_recorded};
     o->budget.is_recording =
         hf_command_plan(hf_command_internal(words[0]), &o->plan, &(struct hf_args){words, 3}) == 0 &&

@@ -696,9 +696,7 @@ static void print_tenants(const struct survey *s)
         printf("; %s more are being deleted", garbage);
     printf("\n");
     if (info_number(s, "apply_steps") == 0)
-        printf(
-            "note: one request of a tenant can stop its shard for minutes. When the upgrade is finalized, CONFIG SET "
-            "apply-steps 0 limits it to about a second\n");
+        printf("note: one request of a tenant can stop its shard for minutes, until the upgrade is finalized\n");
     if (info_number(s, "tenants_near_limit") != 0)
         printf("warning: tenants at or near their size limit: %" PRIu64 "; holdfast tenant list shows the sizes\n",
                info_number(s, "tenants_near_limit"));
