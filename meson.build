@@ -34,12 +34,13 @@ raft_dep = dependency('raft', version: '>=0.22.1', static: get_option('static_ra
 libuv_dep = dependency('libuv', version: '>=1.44')
 sqlite_dep = dependency('sqlite3', version: '>=3.40')
 zstd_dep = dependency('libzstd', version: '>=1.4.0')
+curl_dep = dependency('libcurl', version: '>=7.84') # curl_easy_init initializes the library, from 7.84 on any thread
 threads_dep = dependency('threads')
 check_dep = dependency('check', required: get_option('tests'))
 
 # Each layer is an include path, and each of its folders a static library. docs/ARCHITECTURE.md has the picture.
 layers = {
-  'common': ['base', 'audit', 'entry', 'value', 'resp', 'uv', 'tls', 'libcurl', 'trace', 'batch', 'object', 'cipher',
+  'common': ['base', 'audit', 'entry', 'value', 'resp', 'uv', 'tls', 'trace', 'batch', 'object', 'cipher',
     'archive', 'pipeline', 'defaults', 'map'],
   'raft': ['journal', 'peer', 'datadir', 'consensus', 'members'],
   'storage': ['disk', 'store', 'records', 'dialect', 'inspect', 'engine'],

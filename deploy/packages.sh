@@ -23,8 +23,8 @@ check_system() {
 This script supports Debian 12 and 13, but this machine runs '${id:-unknown} ${version}'. Holdfast itself needs:
   a C11 compiler, meson >= 1.0, ninja, pkg-config,
   libraft >= 0.22.1 (cowsql/raft), libuv >= 1.44, SQLite >= 3.40, jansson, xxHash, hiredis, libedit, zstd,
-  zlib, LZ4, Snappy, PCRE2, OpenSSL >= 3.0, Lua 5.1 with its cjson and bitop as static libraries;
-  optionally the header of librdkafka >= 2.0, for imports from Kafka
+  zlib, LZ4, Snappy, PCRE2, OpenSSL >= 3.0, Lua 5.1 with its cjson and bitop as static libraries,
+  libcurl >= 7.84, librdkafka >= 2.0
 With those in place: meson setup --buildtype=release -Dtests=false build && ninja -C build
 EOF
     return 1

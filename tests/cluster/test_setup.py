@@ -459,21 +459,6 @@ def test_settings_added_by_hand_are_kept():
         assert not os.path.exists(f.at("s", "node4"))
 
 
-def test_check_notices_a_missing_libcurl():
-    """It sends no request."""
-    with folder() as f:
-        with open(f.at("libcurl.so.4"), "wb"):
-            pass
-        for words, status in (
-                (["--tier-url", "http://127.0.0.1:9/bucket"], 78), (["--otlp-endpoint", "http://127.0.0.1:9"], 78),
-                (["--archive-access-key", "a"], 78), (["--archive-credentials", "none"], 78),
-                (["--archive-endpoint", "http://127.0.0.1:9"], 0), (["--tier-url", f.path], None)):
-            missing, present = (subprocess.run([HOLDFASTD, "--check", *words], capture_output=True, text=True, env=env)
-                                for env in ({**CLEAN, "LD_LIBRARY_PATH": f.path}, CLEAN))
-            assert (missing.returncode, "libcurl4" in missing.stderr) == (status or 0, status is not None), missing
-            assert (present.returncode, present.stderr) == (0, ""), present
-
-
 def test_it_asks_on_a_terminal():
     with folder() as f:
         keyboard, terminal = pty.openpty()

@@ -34,10 +34,9 @@ LAYERS = {
         "resp": "",
         "uv": "",
         "tls": "",
-        "libcurl": "",
-        "trace": "entry libcurl",
+        "trace": "entry",
         "batch": "",
-        "object": "libcurl",
+        "object": "",
         "cipher": "",
         "pipeline": "",
         "defaults": "",
@@ -119,7 +118,7 @@ LAYERS = {
         "config": "consensus datadir defaults entry",
         "supervisor": "config datadir uv",
         "server": "apply mesh audit cipher client command config consensus datadir distributor hrana http kafka "
-                  "libcurl local members notify object records redis replica script store supervisor trace ui uv acl "
+                  "local members notify object records redis replica script store supervisor trace ui uv acl "
                   "load tenant tls",
     },
     "extension": {
@@ -242,7 +241,8 @@ LIBRARIES = {
     "lz4frame.h": "batch",
     "snappy-c.h": "batch",
     "jansson.h": "data topics ui trace object",
-    "curl/curl.h": "libcurl",
+    "curl/curl.h": "trace object",
+    "librdkafka/rdkafka.h": "import",
     "openssl/ssl.h": "tls tool setup bench extension",
     "hiredis/hiredis.h": "tool/",
     "histedit.h": "tool",

@@ -2,7 +2,6 @@
  * its own thread and without the lock, so that it can be canceled and delays no other request. */
 #include "object/internal.h"
 
-#ifdef HF_HAS_CURL
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -17,7 +16,6 @@
 #define POSTPONE_MS    30000 /* after a renewal has failed, while the keys are still valid */
 
 struct object_credentials {
-    const struct hf_libcurl *curl;
     struct object_issuer issuer;
     pthread_mutex_t lock; /* guards the following */
     struct object_keys keys;
@@ -28,7 +26,6 @@ struct object_credentials {
 
 /* One attempt to obtain keys. */
 struct renewal {
-    const struct hf_libcurl *curl;
     const struct object_issuer *issuer;
     struct hf_object_call *call;
     struct hf_buf text; /* the last file or response, followed by a zero byte */
@@ -86,37 +83,36 @@ static int explain_status(const struct renewal *r, const char *url, long status)
 /* Without a body, the method is GET. `header` may be NULL. */
 static int request(struct renewal *r, const char *method, const char *url, const char *header, const char *body)
 {
-    const struct hf_libcurl *curl = r->curl;
-    CURL *easy = curl->init();
+    CURL *easy = curl_easy_init();
     struct curl_slist *headers;
     long status = 0;
     CURLcode rc;
 
     if (!easy)
         return object_fail(r->call, HF_E_NOMEM, "libcurl cannot be used");
-    headers = header ? curl->append(NULL, header) : NULL;
+    headers = header ? curl_slist_append(NULL, header) : NULL;
     r->text.len = 0;
-    object_prepare_request(curl, easy, url, r->issuer->ca_file, r->call);
+    object_prepare_request(easy, url, r->issuer->ca_file, r->call);
     if (r->issuer->kind != ISSUER_WEB_IDENTITY) /* the service is on this machine */
-        curl->setopt(easy, CURLOPT_PROXY, "");
+        curl_easy_setopt(easy, CURLOPT_PROXY, "");
     if (body)
-        curl->setopt(easy, CURLOPT_POSTFIELDS, body);
-    curl->setopt(easy, CURLOPT_CUSTOMREQUEST, method);
-    curl->setopt(easy, CURLOPT_HTTPHEADER, headers);
-    curl->setopt(easy, CURLOPT_TIMEOUT_MS, REQUEST_MS);
-    curl->setopt(easy, CURLOPT_WRITEFUNCTION, on_response);
-    curl->setopt(easy, CURLOPT_WRITEDATA, &r->text);
-    rc = curl->perform(easy);
-    curl->getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
-    curl->cleanup(easy);
-    curl->free_list(headers);
+        curl_easy_setopt(easy, CURLOPT_POSTFIELDS, body);
+    curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, method);
+    curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
+    curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, REQUEST_MS);
+    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_response);
+    curl_easy_setopt(easy, CURLOPT_WRITEDATA, &r->text);
+    rc = curl_easy_perform(easy);
+    curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_cleanup(easy);
+    curl_slist_free_all(headers);
     *hf_buf_reserve(&r->text, 1) = 0;
     if (rc == CURLE_ABORTED_BY_CALLBACK)
         return object_fail(r->call, HF_E_CANCELED, "canceled");
     if (rc == CURLE_OPERATION_TIMEDOUT)
-        return fail(r, HF_E_TIMEOUT, url, curl->describe(rc));
+        return fail(r, HF_E_TIMEOUT, url, curl_easy_strerror(rc));
     if (rc != CURLE_OK)
-        return fail(r, object_is_transient_failure(rc) ? HF_E_CONN : HF_E_PERM, url, curl->describe(rc));
+        return fail(r, object_is_transient_failure(rc) ? HF_E_CONN : HF_E_PERM, url, curl_easy_strerror(rc));
     return status == 200 ? 0 : explain_status(r, url, status);
 }
 
@@ -193,7 +189,7 @@ static int obtain(const struct object_credentials *c, struct object_keys *out, s
                                                      [ISSUER_WEB_IDENTITY] = ask_sts,
                                                      [ISSUER_INSTANCE] = ask_instance};
     const struct object_issuer *issuer = &c->issuer;
-    struct renewal r = {.curl = c->curl, .issuer = issuer, .call = call};
+    struct renewal r = {.issuer = issuer, .call = call};
     int err = fetch[issuer->kind](&r);
     const char *problem = NULL;
 
@@ -275,11 +271,10 @@ bool object_credentials_are_renewable(const struct object_credentials *c)
     return c->issuer.kind != ISSUER_FIXED;
 }
 
-struct object_credentials *object_credentials_new(const struct hf_libcurl *curl, struct object_issuer *issuer)
+struct object_credentials *object_credentials_new(struct object_issuer *issuer)
 {
     struct object_credentials *c = hf_calloc(1, sizeof *c);
 
-    c->curl = curl;
     c->issuer = *issuer;
     *issuer = (struct object_issuer){0};
     pthread_mutex_init(&c->lock, NULL);
@@ -293,4 +288,3 @@ void object_credentials_free(struct object_credentials *c)
     object_issuer_free(&c->issuer);
     hf_free(c);
 }
-#endif

@@ -46,7 +46,6 @@ bool object_is_transient_status(long status)
     return status == 408 || status == 429 || (status >= 500 && status != 501 && status != 505);
 }
 
-#ifdef HF_HAS_CURL
 bool object_is_transient_failure(CURLcode rc)
 {
     return rc == CURLE_COULDNT_RESOLVE_PROXY || rc == CURLE_COULDNT_RESOLVE_HOST || rc == CURLE_COULDNT_CONNECT ||
@@ -60,19 +59,17 @@ static int on_progress(void *call, curl_off_t a, curl_off_t b, curl_off_t c, cur
     return object_is_canceled(call);
 }
 
-void object_prepare_request(const struct hf_libcurl *curl, CURL *easy, const char *url, const char *ca_file,
-                            struct hf_object_call *call)
+void object_prepare_request(CURL *easy, const char *url, const char *ca_file, struct hf_object_call *call)
 {
-    curl->setopt(easy, CURLOPT_URL, url);
-    curl->setopt(easy, CURLOPT_NOSIGNAL, 1L);
-    curl->setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    curl->setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
-    curl->setopt(easy, CURLOPT_XFERINFOFUNCTION, on_progress);
-    curl->setopt(easy, CURLOPT_XFERINFODATA, call);
-    curl->setopt(easy, CURLOPT_NOPROGRESS, 0L);
+    curl_easy_setopt(easy, CURLOPT_URL, url);
+    curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
+    curl_easy_setopt(easy, CURLOPT_XFERINFOFUNCTION, on_progress);
+    curl_easy_setopt(easy, CURLOPT_XFERINFODATA, call);
+    curl_easy_setopt(easy, CURLOPT_NOPROGRESS, 0L);
     if (ca_file && *ca_file) {
-        curl->setopt(easy, CURLOPT_CAINFO, ca_file);
-        curl->setopt(easy, CURLOPT_CAPATH, NULL);
+        curl_easy_setopt(easy, CURLOPT_CAINFO, ca_file);
+        curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
     }
 }
-#endif

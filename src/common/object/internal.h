@@ -2,8 +2,9 @@
 #ifndef HF_OBJECT_INTERNAL_H
 #define HF_OBJECT_INTERNAL_H
 
-#include "libcurl/libcurl.h"
 #include "object/object.h"
+
+#include <curl/curl.h>
 
 #define ALPHANUMERIC "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 #define NAME_CHARS   ALPHANUMERIC "-._"
@@ -106,30 +107,27 @@ int object_pause(int64_t ms, struct hf_object_call *call);
 void object_put_encoded(struct hf_buf *out, const char *text, bool is_path);
 /* These two return whether the same request may succeed later. */
 bool object_is_transient_status(long status);
-#ifdef HF_HAS_CURL
 bool object_is_transient_failure(CURLcode rc);
 /* Sets the options that all requests have. `ca_file` may be NULL. */
-void object_prepare_request(const struct hf_libcurl *curl, CURL *easy, const char *url, const char *ca_file,
-                            struct hf_object_call *call);
+void object_prepare_request(CURL *easy, const char *url, const char *ca_file, struct hf_object_call *call);
 
 /* credentials.c: the current keys of an issuer. Thread-safe. */
 struct object_credentials;
 
 /* Takes over the content of `issuer`. */
-struct object_credentials *object_credentials_new(const struct hf_libcurl *curl, struct object_issuer *issuer);
+struct object_credentials *object_credentials_new(struct object_issuer *issuer);
 void object_credentials_free(struct object_credentials *c);
 /* Copies the keys to `out`, after renewing them if that is due or the store has rejected them. HF_E_CONN and
  * HF_E_TIMEOUT are transient errors. */
 int object_credentials_get(struct object_credentials *c, bool is_rejected, struct object_keys *out,
                            struct hf_object_call *call);
 bool object_credentials_are_renewable(const struct object_credentials *c);
-#endif
 
 /* directory.c */
 struct hf_object_store *object_open_directory(struct hf_fs *fs, const char *path, bool is_for_group);
 
-/* s3.c. Takes over the content of `issuer`, or returns the reason for a failure. */
-const char *object_open_s3(const struct hf_object_config *config, const struct object_location *location,
-                           struct object_issuer *issuer, struct hf_object_store **out);
+/* s3.c. Takes over the content of `issuer`. */
+struct hf_object_store *object_open_s3(const struct hf_object_config *config, const struct object_location *location,
+                                       struct object_issuer *issuer);
 
 #endif

@@ -117,7 +117,7 @@ int hf_object_store_open(struct hf_fs *fs, const struct hf_object_config *config
     if (path[0] == '/')
         *out = object_open_directory(fs, path, config->is_for_group);
     else if ((problem = object_locate(&c, &location)) == NULL && (problem = object_issuer_choose(&c, &issuer)) == NULL)
-        problem = object_open_s3(&c, &location, &issuer, out);
+        *out = object_open_s3(&c, &location, &issuer);
     if (problem)
         snprintf(why, why_size, "%s", problem);
     if (!problem && hf_drill_is_on()) { /* whichever part of the node uses the store */

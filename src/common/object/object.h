@@ -91,7 +91,7 @@ struct hf_object_config {
     bool is_for_group; /* the owner's group may read the files of a directory */
 };
 
-/* Checks the configuration, and loads libcurl if it is needed. Accesses neither the directory nor the network. */
+/* Checks the configuration. Accesses neither the directory nor the network. */
 HF_MUST_CHECK int hf_object_store_open(struct hf_fs *fs, const struct hf_object_config *config,
                                        struct hf_object_store **out, char *why, size_t why_size);
 /* Whether the configuration or the environment selects any credentials. */

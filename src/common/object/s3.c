@@ -4,7 +4,6 @@
  * returns HF_E_EXISTS. Equal content would not prove that the object is this caller's, so it is not compared. */
 #include "object/internal.h"
 
-#ifdef HF_HAS_CURL
 #include "base/backoff.h"
 #include "base/mem.h"
 #include "base/util.h"
@@ -41,7 +40,6 @@ struct idle_handle {
 
 struct s3 {
     struct hf_object_store store;
-    const struct hf_libcurl *curl;
     struct object_credentials *credentials;
     char *bucket_url, *origin, *prefix, *region, *ca_file;
     _Atomic int64_t down_until_ms;             /* boot clock: before this time, requests are not repeated */
@@ -119,7 +117,7 @@ static bool is_whole_object(struct request *q)
 {
     curl_off_t length = -1;
 
-    q->s3->curl->getinfo(q->last.easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
+    curl_easy_getinfo(q->last.easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
     if (q->last.status == 206 || q->last.has_range || (q->must_exist && length == (curl_off_t)q->wanted))
         return false;
     q->last.size = length >= 0 ? (uint64_t)length : UNKNOWN;
@@ -131,7 +129,7 @@ static size_t on_response(char *bytes, size_t size, size_t count, void *data)
     struct request *q = data;
     size_t n = size * count, skipped = 0, taken;
 
-    q->s3->curl->getinfo(q->last.easy, CURLINFO_RESPONSE_CODE, &q->last.status);
+    curl_easy_getinfo(q->last.easy, CURLINFO_RESPONSE_CODE, &q->last.status);
     if (!is_success(q->last.status) || !q->into) {
         if (q->last.error_body.len >= ERROR_BYTES_MAX)
             return 0;
@@ -182,7 +180,7 @@ static void add_header(struct request *q, const char *name, const char *value)
 {
     char *line = hf_asprintf("%s: %s", name, value);
 
-    q->last.headers = q->s3->curl->append(q->last.headers, line);
+    q->last.headers = curl_slist_append(q->last.headers, line);
     hf_free(line);
 }
 
@@ -217,29 +215,27 @@ static int add_headers(struct request *q)
 
 static void set_options(struct request *q)
 {
-    const struct hf_libcurl *curl = q->s3->curl;
-
-    object_prepare_request(curl, q->last.easy, q->url, q->s3->ca_file, q->call);
-    curl->setopt(q->last.easy, CURLOPT_CUSTOMREQUEST, q->method);
-    curl->setopt(q->last.easy, CURLOPT_HTTPHEADER, q->last.headers);
-    curl->setopt(q->last.easy, CURLOPT_RANGE, *q->range ? q->range : NULL);
-    curl->setopt(q->last.easy, CURLOPT_LOW_SPEED_LIMIT, SLOW_BYTES_PER_SECOND);
-    curl->setopt(q->last.easy, CURLOPT_LOW_SPEED_TIME, SLOW_S);
-    curl->setopt(q->last.easy, CURLOPT_BUFFERSIZE, BUFFER_BYTES);
-    curl->setopt(q->last.easy, CURLOPT_ERRORBUFFER, q->last.curl_error);
-    curl->setopt(q->last.easy, CURLOPT_HEADERFUNCTION, on_header);
-    curl->setopt(q->last.easy, CURLOPT_HEADERDATA, q);
-    curl->setopt(q->last.easy, CURLOPT_WRITEFUNCTION, on_response);
-    curl->setopt(q->last.easy, CURLOPT_WRITEDATA, q);
+    object_prepare_request(q->last.easy, q->url, q->s3->ca_file, q->call);
+    curl_easy_setopt(q->last.easy, CURLOPT_CUSTOMREQUEST, q->method);
+    curl_easy_setopt(q->last.easy, CURLOPT_HTTPHEADER, q->last.headers);
+    curl_easy_setopt(q->last.easy, CURLOPT_RANGE, *q->range ? q->range : NULL);
+    curl_easy_setopt(q->last.easy, CURLOPT_LOW_SPEED_LIMIT, SLOW_BYTES_PER_SECOND);
+    curl_easy_setopt(q->last.easy, CURLOPT_LOW_SPEED_TIME, SLOW_S);
+    curl_easy_setopt(q->last.easy, CURLOPT_BUFFERSIZE, BUFFER_BYTES);
+    curl_easy_setopt(q->last.easy, CURLOPT_ERRORBUFFER, q->last.curl_error);
+    curl_easy_setopt(q->last.easy, CURLOPT_HEADERFUNCTION, on_header);
+    curl_easy_setopt(q->last.easy, CURLOPT_HEADERDATA, q);
+    curl_easy_setopt(q->last.easy, CURLOPT_WRITEFUNCTION, on_response);
+    curl_easy_setopt(q->last.easy, CURLOPT_WRITEDATA, q);
     if (!q->source)
         return;
-    curl->setopt(q->last.easy, CURLOPT_UPLOAD, 1L);
-    curl->setopt(q->last.easy, CURLOPT_INFILESIZE_LARGE, (curl_off_t)q->source->length);
-    curl->setopt(q->last.easy, CURLOPT_UPLOAD_BUFFERSIZE, BUFFER_BYTES);
-    curl->setopt(q->last.easy, CURLOPT_READFUNCTION, on_upload);
-    curl->setopt(q->last.easy, CURLOPT_READDATA, q);
-    curl->setopt(q->last.easy, CURLOPT_SEEKFUNCTION, on_rewind);
-    curl->setopt(q->last.easy, CURLOPT_SEEKDATA, q);
+    curl_easy_setopt(q->last.easy, CURLOPT_UPLOAD, 1L);
+    curl_easy_setopt(q->last.easy, CURLOPT_INFILESIZE_LARGE, (curl_off_t)q->source->length);
+    curl_easy_setopt(q->last.easy, CURLOPT_UPLOAD_BUFFERSIZE, BUFFER_BYTES);
+    curl_easy_setopt(q->last.easy, CURLOPT_READFUNCTION, on_upload);
+    curl_easy_setopt(q->last.easy, CURLOPT_READDATA, q);
+    curl_easy_setopt(q->last.easy, CURLOPT_SEEKFUNCTION, on_rewind);
+    curl_easy_setopt(q->last.easy, CURLOPT_SEEKDATA, q);
 }
 
 /* Omits the query of a listing. */
@@ -274,7 +270,7 @@ static int explain_status(struct request *q)
 
     q->last.is_transient = object_is_transient_status(q->last.status) || err == HF_E_AGAIN ||
                            (code && strcmp(code, "RequestTimeout") == 0);
-    q->s3->curl->getinfo(q->last.easy, CURLINFO_RETRY_AFTER, &q->last.retry_after_s);
+    curl_easy_getinfo(q->last.easy, CURLINFO_RETRY_AFTER, &q->last.retry_after_s);
     hf_buf_printf(&reason, "status %ld", q->last.status);
     if (code)
         hf_buf_printf(&reason, " %.64s", code);
@@ -318,7 +314,7 @@ static int explain(struct request *q, CURLcode rc)
     q->last.is_transient = object_is_transient_failure(rc);
     if (rc != CURLE_OK || !is_success(q->last.status))
         return fail_request(q, rc == CURLE_OPERATION_TIMEDOUT ? HF_E_TIMEOUT : HF_E_CONN,
-                            *q->last.curl_error ? q->last.curl_error : q->s3->curl->describe(rc));
+                            *q->last.curl_error ? q->last.curl_error : curl_easy_strerror(rc));
     return q->into ? check_length(q) : 0;
 }
 
@@ -327,7 +323,7 @@ static CURL *take_handle(struct s3 *s)
     CURL *easy;
 
     pthread_mutex_lock(&s->lock);
-    easy = s->n_idle != 0 ? s->idle[--s->n_idle].easy : s->curl->init();
+    easy = s->n_idle != 0 ? s->idle[--s->n_idle].easy : curl_easy_init();
     pthread_mutex_unlock(&s->lock);
     return easy;
 }
@@ -339,7 +335,7 @@ static void return_handle(struct s3 *s, CURL *easy)
     int64_t now_ms = object_boot_ms();
     uint32_t n = 0;
 
-    s->curl->reset(easy);
+    curl_easy_reset(easy);
     pthread_mutex_lock(&s->lock);
     while (s->n_idle == IDLE_HANDLES_MAX || (s->n_idle != 0 && now_ms - s->idle[0].since_ms >= IDLE_HANDLE_MS)) {
         surplus[n++] = s->idle[0].easy;
@@ -348,7 +344,7 @@ static void return_handle(struct s3 *s, CURL *easy)
     s->idle[s->n_idle++] = (struct idle_handle){easy, now_ms};
     pthread_mutex_unlock(&s->lock);
     while (n != 0)
-        s->curl->cleanup(surplus[--n]);
+        curl_easy_cleanup(surplus[--n]);
 }
 
 static int transfer(struct request *q)
@@ -362,12 +358,12 @@ static int transfer(struct request *q)
         CURLcode rc;
 
         set_options(q);
-        rc = s->curl->perform(q->last.easy);
-        s->curl->getinfo(q->last.easy, CURLINFO_RESPONSE_CODE, &q->last.status);
+        rc = curl_easy_perform(q->last.easy);
+        curl_easy_getinfo(q->last.easy, CURLINFO_RESPONSE_CODE, &q->last.status);
         err = explain(q, rc);
     }
     return_handle(s, q->last.easy);
-    s->curl->free_list(q->last.headers);
+    curl_slist_free_all(q->last.headers);
     hf_buf_free(&q->last.error_body);
     return err;
 }
@@ -677,7 +673,7 @@ static void close_s3(struct hf_object_store *store)
     struct s3 *s = (struct s3 *)store;
 
     while (s->n_idle != 0)
-        s->curl->cleanup(s->idle[--s->n_idle].easy);
+        curl_easy_cleanup(s->idle[--s->n_idle].easy);
     pthread_mutex_destroy(&s->lock);
     hf_free(s->bucket_url);
     hf_free(s->prefix);
@@ -688,15 +684,11 @@ static void close_s3(struct hf_object_store *store)
     hf_free(s);
 }
 
-const char *object_open_s3(const struct hf_object_config *config, const struct object_location *location,
-                           struct object_issuer *issuer, struct hf_object_store **out)
+struct hf_object_store *object_open_s3(const struct hf_object_config *config, const struct object_location *location,
+                                       struct object_issuer *issuer)
 {
-    const struct hf_libcurl *curl = hf_libcurl_load();
-    struct s3 *s;
+    struct s3 *s = hf_malloc(sizeof *s);
 
-    if (!curl)
-        return "S3 needs " HF_LIBCURL_MISSING;
-    s = hf_malloc(sizeof *s);
     *s = (struct s3){.store = {.put = put,
                                .create = create,
                                .read = read_object,
@@ -704,25 +696,12 @@ const char *object_open_s3(const struct hf_object_config *config, const struct o
                                .get = get,
                                .remove = remove_object,
                                .close = close_s3},
-                     .curl = curl,
                      .bucket_url = hf_strdup(location->bucket_url),
                      .prefix = hf_strdup(location->prefix),
                      .region = hf_strdup(config->region),
                      .origin = object_origin(location->bucket_url),
-                     .credentials = object_credentials_new(curl, issuer),
+                     .credentials = object_credentials_new(issuer),
                      .ca_file = hf_strdup(config->ca_file)};
     pthread_mutex_init(&s->lock, NULL);
-    *out = &s->store;
-    return NULL;
+    return &s->store;
 }
-
-#else
-
-const char *object_open_s3(const struct hf_object_config *config, const struct object_location *location,
-                           struct object_issuer *issuer, struct hf_object_store **out)
-{
-    (void)config, (void)location, (void)issuer, (void)out;
-    return "S3 cannot be used: this program was built without libcurl";
-}
-
-#endif

@@ -3,14 +3,12 @@
 
 #include "base/mem.h"
 #include "base/util.h"
-#include "libcurl/libcurl.h"
 
-#include <stdio.h>
-#include <string.h>
-
-#ifdef HF_HAS_CURL
+#include <curl/curl.h>
 #include <jansson.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* Longer than a collector takes, and shorter than a node may take to stop. */
 #define ANSWER_MS 3000L
@@ -18,7 +16,6 @@
 #define RESPONSE_BYTES_MAX (4u << 20)
 
 struct hf_post {
-    const struct hf_libcurl *curl;
     CURL *easy;
     struct curl_slist *headers;
 };
@@ -30,7 +27,7 @@ struct hf_post {
 static char *decode(const struct hf_post *p, const char *text, size_t len)
 {
     int n = 0, at = 0;
-    char *plain = len != 0 ? p->curl->unescape(p->easy, text, (int)len, &n) : NULL, *out;
+    char *plain = len != 0 ? curl_easy_unescape(p->easy, text, (int)len, &n) : NULL, *out;
     bool is_valid = true;
 
     if (plain == NULL)
@@ -42,7 +39,7 @@ static char *decode(const struct hf_post *p, const char *text, size_t len)
     while (at < n && (plain[at] == ' ' || plain[at] == '\t'))
         at++;
     out = is_valid ? hf_asprintf("%.*s", n - at, plain + at) : NULL;
-    p->curl->free_text(plain);
+    curl_free(plain);
     return out;
 }
 
@@ -71,7 +68,7 @@ static const char *add_header(struct hf_post *p, const char *text, size_t len)
     } else {
         char *line = hf_asprintf("%s%s%s", name, *value ? ": " : ";", value); /* libcurl omits "NAME:" */
 
-        p->headers = p->curl->append(p->headers, line);
+        p->headers = curl_slist_append(p->headers, line);
         hf_free(line);
     }
     hf_free(name);
@@ -83,7 +80,7 @@ static const char *add_headers(struct hf_post *p, const char *text)
 {
     const char *problem = NULL;
 
-    p->headers = p->curl->append(NULL, "Content-Type: application/json");
+    p->headers = curl_slist_append(NULL, "Content-Type: application/json");
     while (problem == NULL && *(text += strspn(text, ", \t"))) {
         size_t len = strcspn(text, ",");
 
@@ -109,20 +106,18 @@ int hf_post_open(const char *url, const char *headers, struct hf_post **out, cha
     struct hf_post *p = hf_calloc(1, sizeof *p);
     const char *problem;
 
-    if ((p->curl = hf_libcurl_load()) == NULL) {
-        snprintf(why, why_size, "otlp-endpoint needs " HF_LIBCURL_MISSING);
-    } else if (strncmp(url, "http://", 7) != 0 && strncmp(url, "https://", 8) != 0) {
+    if (strncmp(url, "http://", 7) != 0 && strncmp(url, "https://", 8) != 0) {
         snprintf(why, why_size, "otlp-endpoint must begin with http:// or https://, as in http://127.0.0.1:4318");
-    } else if ((p->easy = p->curl->init()) == NULL) {
+    } else if ((p->easy = curl_easy_init()) == NULL) {
         snprintf(why, why_size, "libcurl cannot be used");
     } else if ((problem = add_headers(p, headers)) != NULL) {
         snprintf(why, why_size, "otlp-headers %s", problem);
     } else {
-        p->curl->setopt(p->easy, CURLOPT_URL, url);
-        p->curl->setopt(p->easy, CURLOPT_HTTPHEADER, p->headers);
-        p->curl->setopt(p->easy, CURLOPT_TIMEOUT_MS, ANSWER_MS);
-        p->curl->setopt(p->easy, CURLOPT_NOSIGNAL, 1L);
-        p->curl->setopt(p->easy, CURLOPT_WRITEFUNCTION, collect);
+        curl_easy_setopt(p->easy, CURLOPT_URL, url);
+        curl_easy_setopt(p->easy, CURLOPT_HTTPHEADER, p->headers);
+        curl_easy_setopt(p->easy, CURLOPT_TIMEOUT_MS, ANSWER_MS);
+        curl_easy_setopt(p->easy, CURLOPT_NOSIGNAL, 1L);
+        curl_easy_setopt(p->easy, CURLOPT_WRITEFUNCTION, collect);
         *out = p;
         return 0;
     }
@@ -153,13 +148,13 @@ static void read_response(const struct hf_post *p, const struct hf_buf *body, st
     curl_off_t retry_after_s = 0;
     long status = 0;
 
-    p->curl->getinfo(p->easy, CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_getinfo(p->easy, CURLINFO_RESPONSE_CODE, &status);
     if (status >= 200 && status < 300) {
         out->outcome = HF_POST_ACCEPTED;
         read_partial_success(response, out);
     } else {
         out->outcome = status == 429 || (status >= 502 && status <= 504) ? HF_POST_RETRYABLE : HF_POST_REJECTED;
-        p->curl->getinfo(p->easy, CURLINFO_RETRY_AFTER, &retry_after_s);
+        curl_easy_getinfo(p->easy, CURLINFO_RETRY_AFTER, &retry_after_s);
         if (out->outcome == HF_POST_RETRYABLE && retry_after_s > 0)
             out->retry_after_s = (uint64_t)retry_after_s;
         snprintf(out->why, sizeof out->why, "the collector responded with status %ld%s%s", status, message ? ": " : "",
@@ -174,47 +169,20 @@ void hf_post_send(struct hf_post *p, struct hf_slice json, struct hf_post_result
     CURLcode rc;
 
     *out = (struct hf_post_result){.outcome = HF_POST_RETRYABLE};
-    p->curl->setopt(p->easy, CURLOPT_POSTFIELDS, (const char *)json.ptr);
-    p->curl->setopt(p->easy, CURLOPT_POSTFIELDSIZE, (long)json.len);
-    p->curl->setopt(p->easy, CURLOPT_WRITEDATA, &body);
-    rc = p->curl->perform(p->easy);
+    curl_easy_setopt(p->easy, CURLOPT_POSTFIELDS, (const char *)json.ptr);
+    curl_easy_setopt(p->easy, CURLOPT_POSTFIELDSIZE, (long)json.len);
+    curl_easy_setopt(p->easy, CURLOPT_WRITEDATA, &body);
+    rc = curl_easy_perform(p->easy);
     if (rc == CURLE_OK)
         read_response(p, &body, out);
     else
-        snprintf(out->why, sizeof out->why, "%s", p->curl->describe(rc));
+        snprintf(out->why, sizeof out->why, "%s", curl_easy_strerror(rc));
     hf_buf_free(&body);
 }
 
 void hf_post_close(struct hf_post *p)
 {
-    if (p->headers)
-        p->curl->free_list(p->headers);
-    if (p->easy)
-        p->curl->cleanup(p->easy);
+    curl_slist_free_all(p->headers);
+    curl_easy_cleanup(p->easy);
     hf_free(p);
 }
-
-#else
-
-int hf_post_open(const char *url, const char *headers, struct hf_post **out, char *why, size_t why_size)
-{
-    (void)url;
-    (void)headers;
-    (void)out;
-    snprintf(why, why_size, "otlp-endpoint cannot be used: this holdfastd was built without libcurl");
-    return HF_E_INVALID;
-}
-
-void hf_post_send(struct hf_post *p, struct hf_slice json, struct hf_post_result *out)
-{
-    (void)p;
-    (void)json;
-    *out = (struct hf_post_result){.outcome = HF_POST_REJECTED};
-}
-
-void hf_post_close(struct hf_post *p)
-{
-    (void)p;
-}
-
-#endif

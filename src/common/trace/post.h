@@ -1,5 +1,4 @@
-/* post.h: sends requests to an OTLP collector. libcurl is loaded on demand, because with its dependencies it takes 6 MB
- * of memory. Only one thread at a time may use an hf_post. */
+/* post.h: sends requests to an OTLP collector. Only one thread at a time may use an hf_post. */
 #ifndef HF_TRACE_POST_H
 #define HF_TRACE_POST_H
 
@@ -21,7 +20,7 @@ struct hf_post_result {
 };
 
 /* `headers` is "NAME=VALUE,NAME=VALUE", percent-encoded as in OTEL_EXPORTER_OTLP_HEADERS. Fails and fills `why` if
- * libcurl is missing or the URL or a header is invalid. */
+ * the URL or a header is invalid. */
 HF_MUST_CHECK int hf_post_open(const char *url, const char *headers, struct hf_post **out, char *why, size_t why_size);
 /* Sends JSON and waits for the response, a few seconds at most. */
 void hf_post_send(struct hf_post *p, struct hf_slice json, struct hf_post_result *out);

@@ -1,5 +1,5 @@
 /* lockout.c: see lockout.h. Passwords, users and tenants are in the state, and the database of a running node must not
- * be opened, so the check asks that node. It sends no secret, and does not use libcurl, which is optional. */
+ * be opened, so the check asks that node. It sends no secret. */
 #include "server/lockout.h"
 
 #include "base/address.h"

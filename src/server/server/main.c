@@ -11,7 +11,6 @@
 #include "command/secret.h"
 #include "config/conceal.h"
 #include "datadir/ownership.h"
-#include "libcurl/libcurl.h"
 #include "server/lockout.h"
 #include "server/memory.h"
 #include "server/peer_port.h"
@@ -24,33 +23,6 @@
 #include <string.h>
 
 #define TEXT_BYTES_MAX (64u << 20)
-
-/* Returns a setting that needs libcurl, or NULL. The archive's URL is in the replicated state, so only its credentials
- * show that it is in S3. */
-static const char *user_of_libcurl(const struct hf_config *c)
-{
-    if (*c->tier_url && *c->tier_url != '/' && strncmp(c->tier_url, "file://", 7) != 0)
-        return "tier-url";
-    if (*c->archive_access_key)
-        return "archive-access-key";
-    if (*c->archive_credentials)
-        return "archive-credentials";
-    return *c->otlp_endpoint ? "otlp-endpoint" : NULL;
-}
-
-static bool check_libcurl(const struct hf_config *c, char *why, size_t why_size)
-{
-    const char *user = user_of_libcurl(c);
-    /* These may come from AWS_* variables that are meant for another program. */
-    bool may_use = *c->archive_endpoint || *c->archive_ca_file || !hf_config_is_default(c, "archive-region");
-    const char *problem = user || may_use ? hf_libcurl_problem() : NULL;
-
-    if (problem && user)
-        snprintf(why, why_size, "%s needs %s", user, problem);
-    else if (problem)
-        fprintf(stderr, "holdfastd: warning: an archive in S3 needs %s\n", problem);
-    return !(problem && user);
-}
 
 static bool check_archive_keys(const struct hf_config *c, char *why, size_t why_size)
 {
@@ -95,9 +67,8 @@ static int check_only(struct hf_server *s)
     hf_log_silence(true);
     if (rc == 0) {
         rc = hf_config_load_settings(c, env->fs, why, sizeof why);
-        if (rc == 0 &&
-            !(hf_certificates_check(env, &certificates, why, sizeof why) && check_archive_keys(c, why, sizeof why) &&
-              check_texts(c, env->fs, why, sizeof why) && check_libcurl(c, why, sizeof why)))
+        if (rc == 0 && !(hf_certificates_check(env, &certificates, why, sizeof why) &&
+                         check_archive_keys(c, why, sizeof why) && check_texts(c, env->fs, why, sizeof why)))
             rc = HF_E_INVALID;
         if (rc == 0 && (hf_peer_port_check(c, why, sizeof why) < 0 || !hf_lockout_check(c, env->fs, why, sizeof why)))
             rc = HF_E_INVALID;

@@ -8,9 +8,9 @@
 
 #include "batch/batch.h"
 #include "import/internal.h"
-#include "import/librdkafka.h"
 #include "import/live.h"
 
+#include <librdkafka/rdkafka.h>
 #include <pthread.h>
 
 #define KAFKA_WINDOW 64u /* partitions that are read at the same time */

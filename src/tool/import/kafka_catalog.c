@@ -114,7 +114,7 @@ static bool has_matches(struct kafka_move *m)
 bool kafka_list_topics(struct kafka_move *m)
 {
     const struct rd_kafka_metadata *metadata;
-    rd_kafka_resp_err_t error = rdk.metadata(m->client, 1, NULL, &metadata, kafka_timeout_ms(m));
+    rd_kafka_resp_err_t error = rd_kafka_metadata(m->client, 1, NULL, &metadata, kafka_timeout_ms(m));
     struct kafka_topic *topics;
     size_t n = 0;
 
@@ -130,7 +130,7 @@ bool kafka_list_topics(struct kafka_move *m)
     m->broker = metadata->orig_broker_id >= 0 || metadata->broker_cnt <= 0
                     ? metadata->orig_broker_id
                     : metadata->brokers[m->n_listings++ % (unsigned)metadata->broker_cnt].id;
-    rdk.metadata_destroy(metadata);
+    rd_kafka_metadata_destroy(metadata);
     qsort(topics, n, sizeof *topics, compare_topics);
     for (size_t i = 0; i < m->n_topics; i++)
         if (m->topics[i].presence == IMPORT_CLOSED && !find_in(topics, n, m->topics[i].name))
@@ -213,16 +213,16 @@ static void warn_of_size_limit(struct kafka_move *m, const struct kafka_topic *t
 
 static void take_settings(struct kafka_move *m, const rd_kafka_ConfigResource_t *resource)
 {
-    struct kafka_topic *t = kafka_find_topic(m, rdk.ConfigResource_name(resource));
+    struct kafka_topic *t = kafka_find_topic(m, rd_kafka_ConfigResource_name(resource));
     size_t n = 0;
-    const rd_kafka_ConfigEntry_t **entries = rdk.ConfigResource_configs(resource, &n);
+    const rd_kafka_ConfigEntry_t **entries = rd_kafka_ConfigResource_configs(resource, &n);
 
-    if (t && rdk.ConfigResource_error(resource) != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        (void)kafka_source_error(m, t, "read its settings", rdk.ConfigResource_error(resource));
+    if (t && rd_kafka_ConfigResource_error(resource) != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        (void)kafka_source_error(m, t, "read its settings", rd_kafka_ConfigResource_error(resource));
     } else if (t) {
         for (size_t i = 0; i < n; i++)
-            add_setting(t, rdk.ConfigEntry_name(entries[i]), rdk.ConfigEntry_value(entries[i]),
-                        rdk.ConfigEntry_source(entries[i]) == RD_KAFKA_CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG);
+            add_setting(t, rd_kafka_ConfigEntry_name(entries[i]), rd_kafka_ConfigEntry_value(entries[i]),
+                        rd_kafka_ConfigEntry_source(entries[i]) == RD_KAFKA_CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG);
         if (t->settings.len == 0)
             assume_settings(m, t);
         warn_of_size_limit(m, t);
@@ -239,15 +239,16 @@ static bool read_some_settings(struct kafka_move *m, struct kafka_topic **topics
     char why[128];
 
     for (size_t i = 0; i < n; i++)
-        resources[i] = rdk.ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, topics[i]->name);
+        resources[i] = rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, topics[i]->name);
     kafka_admin_begin(m, m->client, &admin, RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS);
     if (m->broker >= 0)
-        (void)rdk.AdminOptions_set_broker(admin.options, m->broker, why, sizeof why);
-    rdk.DescribeConfigs(m->client, resources, n, admin.options, admin.queue);
-    rdk.ConfigResource_destroy_array(resources, n);
+        (void)rd_kafka_AdminOptions_set_broker(admin.options, m->broker, why, sizeof why);
+    rd_kafka_DescribeConfigs(m->client, resources, n, admin.options, admin.queue);
+    rd_kafka_ConfigResource_destroy_array(resources, n);
     error = kafka_admin_wait(m, &admin);
     if (error == RD_KAFKA_RESP_ERR_NO_ERROR)
-        results = rdk.DescribeConfigs_result_resources(rdk.event_DescribeConfigs_result(admin.result), &n_results);
+        results =
+            rd_kafka_DescribeConfigs_result_resources(rd_kafka_event_DescribeConfigs_result(admin.result), &n_results);
     for (size_t i = 0; i < n_results; i++)
         take_settings(m, results[i]);
     kafka_admin_free(&admin);
@@ -316,7 +317,7 @@ static bool read_offsets(struct kafka_move *m, rd_kafka_t *client, enum position
     uint32_t partition = 0;
 
     while (topic < m->n_topics && error == RD_KAFKA_RESP_ERR_NO_ERROR && kafka_continues(m)) {
-        rd_kafka_topic_partition_list_t *list = rdk.topic_partition_list_new(PARTITIONS_A_REQUEST);
+        rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(PARTITIONS_A_REQUEST);
 
         while (topic < m->n_topics && list->cnt < PARTITIONS_A_REQUEST) {
             const struct kafka_topic *t = &m->topics[topic];
@@ -325,15 +326,15 @@ static bool read_offsets(struct kafka_move *m, rd_kafka_t *client, enum position
                 topic++;
                 partition = 0;
             } else if (t->partitions[partition++].is_known) {
-                rdk.topic_partition_list_add(list, t->name, (int32_t)partition - 1)->offset =
+                rd_kafka_topic_partition_list_add(list, t->name, (int32_t)partition - 1)->offset =
                     position == FIRST ? RD_KAFKA_OFFSET_BEGINNING : RD_KAFKA_OFFSET_END;
             }
         }
         if (list->cnt != 0)
-            error = rdk.offsets_for_times(client, list, kafka_timeout_ms(m));
+            error = rd_kafka_offsets_for_times(client, list, kafka_timeout_ms(m));
         for (int i = 0; error == RD_KAFKA_RESP_ERR_NO_ERROR && i < list->cnt; i++)
             take_offset(m, position, &list->elems[i]);
-        rdk.topic_partition_list_destroy(list);
+        rd_kafka_topic_partition_list_destroy(list);
     }
     return error == RD_KAFKA_RESP_ERR_NO_ERROR ? kafka_continues(m)
                                                : kafka_source_error(m, NULL, "read the offsets of partitions", error);
@@ -365,9 +366,9 @@ bool kafka_read_ranges(struct kafka_move *m)
     if (!kafka_uncommitted_client(m))
         return false;
     /* This client has its own cache of partitions and leaders. */
-    error = rdk.metadata(m->uncommitted_client, 1, NULL, &metadata, kafka_timeout_ms(m));
+    error = rd_kafka_metadata(m->uncommitted_client, 1, NULL, &metadata, kafka_timeout_ms(m));
     if (error != RD_KAFKA_RESP_ERR_NO_ERROR)
         return kafka_source_error(m, NULL, "list the topics", error);
-    rdk.metadata_destroy(metadata);
+    rd_kafka_metadata_destroy(metadata);
     return read_offsets(m, m->client, FIRST) && read_offsets(m, m->uncommitted_client, END) && read_stable_ends(m);
 }

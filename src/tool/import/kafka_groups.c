@@ -73,16 +73,17 @@ static void list_groups(struct visit *v)
     size_t n = 0, n_errors = 0;
 
     kafka_admin_begin(v->m, v->m->client, &admin, RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPS);
-    rdk.ListConsumerGroups(v->m->client, admin.options, admin.queue);
+    rd_kafka_ListConsumerGroups(v->m->client, admin.options, admin.queue);
     if ((error = kafka_admin_wait(v->m, &admin)) == RD_KAFKA_RESP_ERR_NO_ERROR) {
-        const rd_kafka_ListConsumerGroups_result_t *result = rdk.event_ListConsumerGroups_result(admin.result);
-        const rd_kafka_error_t **errors = rdk.ListConsumerGroups_result_errors(result, &n_errors);
+        const rd_kafka_ListConsumerGroups_result_t *result = rd_kafka_event_ListConsumerGroups_result(admin.result);
+        const rd_kafka_error_t **errors = rd_kafka_ListConsumerGroups_result_errors(result, &n_errors);
 
-        error = n_errors != 0 ? rdk.error_code(errors[0]) : error;
-        groups = rdk.ListConsumerGroups_result_valid(result, &n);
+        error = n_errors != 0 ? rd_kafka_error_code(errors[0]) : error;
+        groups = rd_kafka_ListConsumerGroups_result_valid(result, &n);
     }
     for (size_t i = 0; i < n; i++)
-        add_group(v, W(rdk.ConsumerGroupListing_group_id(groups[i])), rdk.ConsumerGroupListing_state(groups[i]));
+        add_group(v, W(rd_kafka_ConsumerGroupListing_group_id(groups[i])),
+                  rd_kafka_ConsumerGroupListing_state(groups[i]));
     kafka_admin_free(&admin);
     v->is_listed = error != RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE;
     if (!v->is_listed)
@@ -105,14 +106,14 @@ static bool has_members(struct kafka_move *m, const struct listing *group)
     if (group->state != RD_KAFKA_CONSUMER_GROUP_STATE_UNKNOWN)
         return group->state != RD_KAFKA_CONSUMER_GROUP_STATE_EMPTY &&
                group->state != RD_KAFKA_CONSUMER_GROUP_STATE_DEAD;
-    error = rdk.list_groups(m->client, group->name, &list, kafka_timeout_ms(m));
+    error = rd_kafka_list_groups(m->client, group->name, &list, kafka_timeout_ms(m));
     if (error != RD_KAFKA_RESP_ERR_NO_ERROR && error != RD_KAFKA_RESP_ERR__PARTIAL)
         return !kafka_source_error(m, NULL, "describe the groups", error);
     /* librdkafka does not know all states of the newer protocol either, whose members this call does not return. */
     is_found = list->group_cnt == 0;
     for (int i = 0; i < list->group_cnt; i++)
         is_found = is_found || strcmp(list->groups[i].state, "Empty") != 0;
-    rdk.group_list_destroy(list);
+    rd_kafka_group_list_destroy(list);
     return is_found;
 }
 
@@ -120,11 +121,11 @@ static bool has_members(struct kafka_move *m, const struct listing *group)
 
 static rd_kafka_topic_partition_list_t *all_partitions(const struct kafka_move *m)
 {
-    rd_kafka_topic_partition_list_t *list = rdk.topic_partition_list_new((int)m->n_topics);
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)m->n_topics);
 
     for (const struct kafka_topic *t = m->topics; t < m->topics + m->n_topics; t++)
         for (uint32_t i = 0; i < t->n_partitions; i++)
-            (void)rdk.topic_partition_list_add(list, t->name, (int32_t)i);
+            (void)rd_kafka_topic_partition_list_add(list, t->name, (int32_t)i);
     return list;
 }
 
@@ -176,7 +177,7 @@ static void visit_group(struct visit *v, const struct listing *listing)
     struct kafka_move *m = v->m;
     redisReply *rows = v->compares ? import_call(&m->im, WORDS(W("HF.GROUP"), W("OFFSETS"), W(listing->name))) : NULL;
     rd_kafka_topic_partition_list_t *partitions = v->is_listed ? NULL : all_partitions(m);
-    rd_kafka_ListConsumerGroupOffsets_t *request = rdk.ListConsumerGroupOffsets_new(listing->name, partitions);
+    rd_kafka_ListConsumerGroupOffsets_t *request = rd_kafka_ListConsumerGroupOffsets_new(listing->name, partitions);
     struct kafka_group g = {.name = listing->name};
     rd_kafka_resp_err_t error;
     struct kafka_admin admin;
@@ -184,14 +185,14 @@ static void visit_group(struct visit *v, const struct listing *listing)
 
     kafka_admin_begin(m, m->group_client, &admin, RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPOFFSETS);
     if (m->options->cuts_over)
-        (void)rdk.AdminOptions_set_require_stable_offsets(admin.options, 1);
-    rdk.ListConsumerGroupOffsets(m->group_client, &request, 1, admin.options, admin.queue);
+        (void)rd_kafka_AdminOptions_set_require_stable_offsets(admin.options, 1);
+    rd_kafka_ListConsumerGroupOffsets(m->group_client, &request, 1, admin.options, admin.queue);
     if ((error = kafka_admin_wait(m, &admin)) == RD_KAFKA_RESP_ERR_NO_ERROR) {
-        const rd_kafka_group_result_t **results =
-            rdk.ListConsumerGroupOffsets_result_groups(rdk.event_ListConsumerGroupOffsets_result(admin.result), &n);
+        const rd_kafka_group_result_t **results = rd_kafka_ListConsumerGroupOffsets_result_groups(
+            rd_kafka_event_ListConsumerGroupOffsets_result(admin.result), &n);
 
-        if (n != 0 && rdk.group_result_partitions(results[0]))
-            error = take_offsets(m, rdk.group_result_partitions(results[0]), &g);
+        if (n != 0 && rd_kafka_group_result_partitions(results[0]))
+            error = take_offsets(m, rd_kafka_group_result_partitions(results[0]), &g);
     }
     if (error != RD_KAFKA_RESP_ERR_NO_ERROR) {
         char *what = hf_asprintf("read the offsets of group %s", g.name);
@@ -211,9 +212,9 @@ static void visit_group(struct visit *v, const struct listing *listing)
     kafka_admin_free(&admin);
     if (error != RD_KAFKA_RESP_ERR_NO_ERROR && error != RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED)
         kafka_close_group_client(m);
-    rdk.ListConsumerGroupOffsets_destroy(request);
+    rd_kafka_ListConsumerGroupOffsets_destroy(request);
     if (partitions)
-        rdk.topic_partition_list_destroy(partitions);
+        rd_kafka_topic_partition_list_destroy(partitions);
     freeReplyObject(rows);
 }
 

@@ -28,8 +28,8 @@ static void end_slot(struct reading *r, size_t i, bool is_whole)
     struct kafka_slot *s = &r->m->slots[i];
 
     if (s->handle) {
-        (void)rdk.consume_stop(s->handle, (int32_t)s->partition);
-        rdk.topic_destroy(s->handle);
+        (void)rd_kafka_consume_stop(s->handle, (int32_t)s->partition);
+        rd_kafka_topic_destroy(s->handle);
         r->n_active--;
     }
     r->reader->end(r->reader->data, i, is_whole);
@@ -57,14 +57,14 @@ static void begin_slot(struct reading *r, size_t i, struct kafka_topic *t, uint3
     snprintf(s->label, sizeof s->label, "%s [%" PRIu32 "]", t->name, partition);
     s->codec = HF_CODEC_NONE;
     pthread_mutex_unlock(&m->lock);
-    s->handle = rdk.topic_new(m->client, t->name, NULL);
-    if (s->handle && rdk.consume_start_queue(s->handle, (int32_t)partition, from, r->queue) == 0) {
+    s->handle = rd_kafka_topic_new(m->client, t->name, NULL);
+    if (s->handle && rd_kafka_consume_start_queue(s->handle, (int32_t)partition, from, r->queue) == 0) {
         r->n_active++;
         return;
     }
-    (void)kafka_source_error(m, t, "read its records", rdk.last_error());
+    (void)kafka_source_error(m, t, "read its records", rd_kafka_last_error());
     if (s->handle)
-        rdk.topic_destroy(s->handle);
+        rd_kafka_topic_destroy(s->handle);
     s->handle = NULL;
     end_slot(r, i, false);
 }
@@ -96,25 +96,26 @@ static void wake(struct reading *r)
     r->n_records = r->n_bytes = 0;
     if (!r->m->must_wake)
         return;
-    list = rdk.topic_partition_list_new(KAFKA_WINDOW);
+    list = rd_kafka_topic_partition_list_new(KAFKA_WINDOW);
     for (const struct kafka_slot *s = r->m->slots; s < r->m->slots + KAFKA_WINDOW; s++)
         if (s->topic)
-            rdk.topic_partition_list_add(list, s->topic->name, (int32_t)s->partition)->offset = RD_KAFKA_OFFSET_END;
-    (void)rdk.offsets_for_times(r->m->client, list, 0);
-    rdk.topic_partition_list_destroy(list);
+            rd_kafka_topic_partition_list_add(list, s->topic->name, (int32_t)s->partition)->offset =
+                RD_KAFKA_OFFSET_END;
+    (void)rd_kafka_offsets_for_times(r->m->client, list, 0);
+    rd_kafka_topic_partition_list_destroy(list);
 }
 
 static bool take_headers(struct reading *r, const rd_kafka_message_t *message, struct kafka_record *out)
 {
     rd_kafka_headers_t *headers;
-    rd_kafka_resp_err_t error = rdk.message_headers(message, &headers);
+    rd_kafka_resp_err_t error = rd_kafka_message_headers(message, &headers);
     const void *value;
     const char *name;
     size_t len;
 
     if (error != RD_KAFKA_RESP_ERR_NO_ERROR)
         return error == RD_KAFKA_RESP_ERR__NOENT;
-    while (rdk.header_get_all(headers, out->n_headers, &name, &value, &len) == RD_KAFKA_RESP_ERR_NO_ERROR) {
+    while (rd_kafka_header_get_all(headers, out->n_headers, &name, &value, &len) == RD_KAFKA_RESP_ERR_NO_ERROR) {
         if (out->n_headers == r->headers_cap) {
             r->headers_cap = 2 * r->headers_cap + 8;
             r->headers = hf_realloc(r->headers, r->headers_cap * sizeof *r->headers);
@@ -131,7 +132,7 @@ static void take_record(struct reading *r, size_t i, const rd_kafka_message_t *m
     int64_t end = s->topic->partitions[s->partition].source.end;
     rd_kafka_timestamp_type_t type;
     struct kafka_record record = {.offset = message->offset,
-                                  .timestamp = rdk.message_timestamp(message, &type),
+                                  .timestamp = rd_kafka_message_timestamp(message, &type),
                                   .key = {message->key, message->key_len},
                                   .value = {message->payload, message->len}};
 
@@ -154,15 +155,15 @@ static void take_record(struct reading *r, size_t i, const rd_kafka_message_t *m
 static bool has_later_first(struct kafka_move *m, const struct kafka_slot *s)
 {
     struct kafka_range *range = &s->topic->partitions[s->partition].source;
-    rd_kafka_topic_partition_list_t *list = rdk.topic_partition_list_new(1);
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(1);
     bool is_later;
 
-    rdk.topic_partition_list_add(list, s->topic->name, (int32_t)s->partition)->offset = RD_KAFKA_OFFSET_BEGINNING;
-    is_later = rdk.offsets_for_times(m->client, list, kafka_timeout_ms(m)) == RD_KAFKA_RESP_ERR_NO_ERROR &&
+    rd_kafka_topic_partition_list_add(list, s->topic->name, (int32_t)s->partition)->offset = RD_KAFKA_OFFSET_BEGINNING;
+    is_later = rd_kafka_offsets_for_times(m->client, list, kafka_timeout_ms(m)) == RD_KAFKA_RESP_ERR_NO_ERROR &&
                list->elems[0].err == RD_KAFKA_RESP_ERR_NO_ERROR && list->elems[0].offset > range->first;
     if (is_later)
         range->first = list->elems[0].offset;
-    rdk.topic_partition_list_destroy(list);
+    rd_kafka_topic_partition_list_destroy(list);
     return is_later;
 }
 
@@ -183,7 +184,7 @@ static void take_error(struct reading *r, size_t i, const rd_kafka_message_t *me
         (void)kafka_source_error(r->m, t, "read its records", message->err);
     else if (!is_whole)
         (void)kafka_postpone(r->m, "topic %s: cannot read partition %" PRIu32 ": %s", t->name, s->partition,
-                             rdk.message_errstr(message));
+                             rd_kafka_message_errstr(message));
     end_slot(r, i, is_whole);
 }
 
@@ -218,18 +219,18 @@ static void end_all(struct reading *r)
 
 void kafka_read(struct kafka_move *m, const struct kafka_reader *reader)
 {
-    struct reading r = {.m = m, .reader = reader, .queue = rdk.queue_new(m->client)};
+    struct reading r = {.m = m, .reader = reader, .queue = rd_kafka_queue_new(m->client)};
     int waited_ms = 0;
 
     fill_slots(&r);
     while (r.n_active != 0 && waited_ms < kafka_timeout_ms(m) && kafka_continues(m)) {
-        rd_kafka_message_t *message = rdk.consume_queue(r.queue, POLL_MS);
+        rd_kafka_message_t *message = rd_kafka_consume_queue(r.queue, POLL_MS);
 
         if (message) {
             r.n_records++;
             r.n_bytes += message->len + message->key_len;
             take_message(&r, message);
-            rdk.message_destroy(message);
+            rd_kafka_message_destroy(message);
         } else if (reader->idle) {
             reader->idle(reader->data);
         }
@@ -238,7 +239,7 @@ void kafka_read(struct kafka_move *m, const struct kafka_reader *reader)
             wake(&r);
     }
     end_all(&r);
-    rdk.queue_destroy(r.queue);
+    rd_kafka_queue_destroy(r.queue);
     hf_free(r.headers);
 }
 

@@ -117,8 +117,8 @@ bool kafka_source_error(struct kafka_move *m, struct kafka_topic *t, const char 
         error == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED)
         return kafka_fail(m, t, "the source's user may not %s", what);
     if (t)
-        return kafka_postpone(m, "topic %s: cannot %s: %s", t->name, what, rdk.err2str(error));
-    return kafka_postpone(m, "cannot %s: %s", what, rdk.err2str(error));
+        return kafka_postpone(m, "topic %s: cannot %s: %s", t->name, what, rd_kafka_err2str(error));
+    return kafka_postpone(m, "cannot %s: %s", what, rd_kafka_err2str(error));
 }
 
 bool kafka_continues(const struct kafka_move *m)
@@ -139,11 +139,11 @@ void kafka_run_round(struct kafka_move *m, void (*round)(struct kafka_move *m))
     m->n_failures = m->n_groups = m->n_offsets = 0;
     *m->why = *m->busy = 0;
     /* Errors of connections accumulate in librdkafka until they are polled. */
-    (void)rdk.poll(m->client, 0);
+    (void)rd_kafka_poll(m->client, 0);
     if (m->uncommitted_client)
-        (void)rdk.poll(m->uncommitted_client, 0);
+        (void)rd_kafka_poll(m->uncommitted_client, 0);
     if (m->group_client)
-        (void)rdk.poll(m->group_client, 0);
+        (void)rd_kafka_poll(m->group_client, 0);
     round(m);
 }
 

@@ -18,13 +18,13 @@
 static bool find_in_broker(const rd_kafka_ConfigResource_t *broker, const struct hf_default *d, int64_t *out)
 {
     size_t n = 0;
-    const rd_kafka_ConfigEntry_t **entries = broker ? rdk.ConfigResource_configs(broker, &n) : NULL;
+    const rd_kafka_ConfigEntry_t **entries = broker ? rd_kafka_ConfigResource_configs(broker, &n) : NULL;
 
     for (const struct hf_default_alias *a = d->aliases; a < d->aliases + HF_DEFAULT_ALIASES && a->name; a++) {
         for (size_t i = 0; i < n; i++) {
-            const char *value = rdk.ConfigEntry_value(entries[i]);
+            const char *value = rd_kafka_ConfigEntry_value(entries[i]);
 
-            if (value && strcmp(rdk.ConfigEntry_name(entries[i]), a->name) == 0 && hf_parse_int64(W(value), out)) {
+            if (value && strcmp(rd_kafka_ConfigEntry_name(entries[i]), a->name) == 0 && hf_parse_int64(W(value), out)) {
                 *out = *out < 0 || *out > INT64_MAX / a->unit ? -1 : *out * a->unit;
                 return true;
             }
@@ -77,12 +77,12 @@ static void check_defaults(struct kafka_move *m)
     size_t n = 0;
 
     snprintf(id, sizeof id, "%" PRId32, m->broker);
-    resource = rdk.ConfigResource_new(RD_KAFKA_RESOURCE_BROKER, id);
+    resource = rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_BROKER, id);
     kafka_admin_begin(m, m->client, &admin, RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS);
-    rdk.DescribeConfigs(m->client, &resource, 1, admin.options, admin.queue);
-    rdk.ConfigResource_destroy_array(&resource, 1);
+    rd_kafka_DescribeConfigs(m->client, &resource, 1, admin.options, admin.queue);
+    rd_kafka_ConfigResource_destroy_array(&resource, 1);
     if (kafka_admin_wait(m, &admin) == RD_KAFKA_RESP_ERR_NO_ERROR)
-        results = rdk.DescribeConfigs_result_resources(rdk.event_DescribeConfigs_result(admin.result), &n);
+        results = rd_kafka_DescribeConfigs_result_resources(rd_kafka_event_DescribeConfigs_result(admin.result), &n);
     for (size_t i = 0; i < tool->n_servers && !cluster; i++)
         cluster = hf_tool_connect(tool, tool->servers[i], hf_tool_probe_ms(tool), why, sizeof why);
     compare_default(m, n != 0 ? results[0] : NULL, cluster, &hf_defaults[HF_DEFAULT_RETENTION_MS]);

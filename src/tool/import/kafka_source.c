@@ -129,7 +129,7 @@ static void on_log(const rd_kafka_t *client, int level, const char *facility, co
     (void)level;
     if (!client || !label || (codec < 0 && strcmp(word, "uncompressed)") != 0))
         return;
-    m = rdk.opaque(client);
+    m = rd_kafka_opaque(client);
     label += strlen(" ops) on ");
     pthread_mutex_lock(&m->lock);
     m->has_codec_line = true;
@@ -180,7 +180,7 @@ static bool set(struct kafka_move *m, rd_kafka_conf_t *conf, const char *name, c
 {
     char why[512];
 
-    return !value || rdk.conf_set(conf, name, value, why, sizeof why) == RD_KAFKA_CONF_OK ||
+    return !value || rd_kafka_conf_set(conf, name, value, why, sizeof why) == RD_KAFKA_CONF_OK ||
            FAIL(m, HF_TOOL_FAILED, "librdkafka rejects its property %s", name);
 }
 
@@ -211,7 +211,7 @@ static bool set_from_file(struct kafka_move *m, rd_kafka_conf_t *conf, const cha
             continue;
         if (value) {
             *value++ = 0;
-            result = rdk.conf_set(conf, trimmed(line), trimmed(value), why, sizeof why);
+            result = rd_kafka_conf_set(conf, trimmed(line), trimmed(value), why, sizeof why);
         }
         if (result != RD_KAFKA_CONF_OK)
             FAIL(m, HF_TOOL_USAGE, "%s:%u: %s", path, lines.number,
@@ -261,30 +261,30 @@ static bool configure(struct kafka_move *m, rd_kafka_conf_t *conf, const char *i
 
     for (size_t i = 0; i < sizeof defaults / sizeof defaults[0]; i++)
         (void)set(m, conf, defaults[i][0], defaults[i][1]);
-    m->must_wake = rdk.conf_set(conf, "fetch.queue.backoff.ms", "5", why, sizeof why) != RD_KAFKA_CONF_OK;
+    m->must_wake = rd_kafka_conf_set(conf, "fetch.queue.backoff.ms", "5", why, sizeof why) != RD_KAFKA_CONF_OK;
     if (!set_login(m, conf) || (m->options->config_file && !set_from_file(m, conf, m->options->config_file)))
         return false;
     for (size_t i = 0; i < sizeof required / sizeof required[0]; i++)
         (void)set(m, conf, required[i][0], required[i][1]);
     (void)set(m, conf, "bootstrap.servers", m->servers);
     (void)set(m, conf, "isolation.level", isolation);
-    rdk.conf_set_opaque(conf, m);
-    rdk.conf_set_log_cb(conf, on_log);
-    rdk.conf_set_error_cb(conf, on_error);
+    rd_kafka_conf_set_opaque(conf, m);
+    rd_kafka_conf_set_log_cb(conf, on_log);
+    rd_kafka_conf_set_error_cb(conf, on_error);
     return m->im.exit == HF_TOOL_OK;
 }
 
 static rd_kafka_t *new_client(struct kafka_move *m, const char *isolation, const char *group)
 {
-    rd_kafka_conf_t *conf = rdk.conf_new();
+    rd_kafka_conf_t *conf = rd_kafka_conf_new();
     rd_kafka_t *client = NULL;
     char why[512] = "";
 
     if (configure(m, conf, isolation) && set(m, conf, "group.id", group))
-        client = rdk.new(RD_KAFKA_CONSUMER, conf, why, sizeof why);
+        client = rd_kafka_new(RD_KAFKA_CONSUMER, conf, why, sizeof why);
     if (!client) {
         FAIL(m, HF_TOOL_USAGE, "cannot create a client for the source: %s", why);
-        rdk.conf_destroy(conf);
+        rd_kafka_conf_destroy(conf);
     }
     return client;
 }
@@ -307,14 +307,14 @@ rd_kafka_t *kafka_group_client(struct kafka_move *m)
 void kafka_close_group_client(struct kafka_move *m)
 {
     if (m->group_client)
-        rdk.destroy(m->group_client);
+        rd_kafka_destroy(m->group_client);
     m->group_client = NULL;
 }
 
 /* With --replace, a move from the cluster to itself would delete its topics. */
 static bool is_other_cluster(struct kafka_move *m)
 {
-    char *id = rdk.clusterid(m->client, 0);
+    char *id = rd_kafka_clusterid(m->client, 0);
     bool is_same = id && *id && strcmp(id, m->im.tool->client.cluster) == 0;
 
     snprintf(m->source_id, sizeof m->source_id, "%s", id && *id ? id : "unknown");
@@ -322,7 +322,7 @@ static bool is_other_cluster(struct kafka_move *m)
         if (*c <= ' ' || *c > '~')
             *c = '?';
     if (id)
-        rdk.mem_free(m->client, id);
+        rd_kafka_mem_free(m->client, id);
     return !is_same || FAIL(m, HF_TOOL_USAGE, "%s belongs to the cluster into which it would be imported", m->servers);
 }
 
@@ -332,8 +332,8 @@ static bool has_faulty_scram(const struct kafka_move *m)
     char mechanism[32] = "";
     size_t size = sizeof mechanism;
 
-    (void)rdk.conf_get(rdk.conf(m->client), "sasl.mechanisms", mechanism, &size);
-    return strncmp(mechanism, "SCRAM", strlen("SCRAM")) == 0 && rdk.version() < SCRAM_VERSION;
+    (void)rd_kafka_conf_get(rd_kafka_conf(m->client), "sasl.mechanisms", mechanism, &size);
+    return strncmp(mechanism, "SCRAM", strlen("SCRAM")) == 0 && rd_kafka_version() < SCRAM_VERSION;
 }
 
 bool kafka_connect(struct kafka_move *m)
@@ -342,37 +342,35 @@ bool kafka_connect(struct kafka_move *m)
     rd_kafka_resp_err_t error = RD_KAFKA_RESP_ERR__TIMED_OUT;
     const struct rd_kafka_metadata *metadata;
 
-    if (!librdkafka_load())
-        m->im.exit = HF_TOOL_FAILED;
     if (m->im.exit != HF_TOOL_OK || (m->client = new_client(m, "read_committed", NULL)) == NULL)
         return false;
     while (!is_refusal(m->link_error) && waited_ms < (m->is_down ? DOWN_PATIENCE_MS : m->im.tool->timeout_ms) &&
            !hf_tool_is_stopped()) {
-        error = rdk.metadata(m->client, 0, NULL, &metadata, (int)(CONNECT_FIRST_MS + waited_ms / 2));
+        error = rd_kafka_metadata(m->client, 0, NULL, &metadata, (int)(CONNECT_FIRST_MS + waited_ms / 2));
         if (error == RD_KAFKA_RESP_ERR_NO_ERROR) {
-            rdk.metadata_destroy(metadata);
+            rd_kafka_metadata_destroy(metadata);
             return is_other_cluster(m);
         }
-        (void)rdk.poll(m->client, 10);
+        (void)rd_kafka_poll(m->client, 10);
         waited_ms = hf_tool_now_ms() - began_ms;
     }
     if (m->link_error == RD_KAFKA_RESP_ERR__AUTHENTICATION && has_faulty_scram(m))
         hf_tool_error("SCRAM with Kafka 4 needs librdkafka 2.6.1 or later, and this is %s, so even a correct password "
                       "can be refused. Use a newer library, as in Debian 13 and Holdfast's container image, or another "
                       "--source-mechanism",
-                      rdk.version_str());
+                      rd_kafka_version_str());
     return FAIL(m, HF_TOOL_NO_SERVER, "cannot connect to the source %s: %s", m->servers,
                 *m->link_text ? m->link_text
                 : m->is_down  ? "it closes the connection; it may require kafkas:// or --source-user"
-                              : rdk.err2str(error));
+                              : rd_kafka_err2str(error));
 }
 
 void kafka_close(struct kafka_move *m)
 {
     if (m->client)
-        rdk.destroy(m->client);
+        rd_kafka_destroy(m->client);
     if (m->uncommitted_client)
-        rdk.destroy(m->uncommitted_client);
+        rd_kafka_destroy(m->uncommitted_client);
     kafka_close_group_client(m);
     hf_upstream_close(&m->login);
     hf_free(m->servers);
@@ -384,8 +382,8 @@ void kafka_admin_begin(struct kafka_move *m, rd_kafka_t *client, struct kafka_ad
 {
     char why[128];
 
-    *a = (struct kafka_admin){rdk.AdminOptions_new(client, operation), rdk.queue_new(client), NULL};
-    (void)rdk.AdminOptions_set_request_timeout(a->options, kafka_timeout_ms(m), why, sizeof why);
+    *a = (struct kafka_admin){rd_kafka_AdminOptions_new(client, operation), rd_kafka_queue_new(client), NULL};
+    (void)rd_kafka_AdminOptions_set_request_timeout(a->options, kafka_timeout_ms(m), why, sizeof why);
 }
 
 rd_kafka_resp_err_t kafka_admin_wait(struct kafka_move *m, struct kafka_admin *a)
@@ -393,14 +391,14 @@ rd_kafka_resp_err_t kafka_admin_wait(struct kafka_move *m, struct kafka_admin *a
     uint64_t end_ms = hf_tool_now_ms() + (uint64_t)kafka_timeout_ms(m) + ADMIN_OVERRUN_MS;
 
     while (!a->result && hf_tool_now_ms() < end_ms)
-        a->result = rdk.queue_poll(a->queue, ADMIN_POLL_MS);
-    return a->result ? rdk.event_error(a->result) : RD_KAFKA_RESP_ERR__TIMED_OUT;
+        a->result = rd_kafka_queue_poll(a->queue, ADMIN_POLL_MS);
+    return a->result ? rd_kafka_event_error(a->result) : RD_KAFKA_RESP_ERR__TIMED_OUT;
 }
 
 void kafka_admin_free(struct kafka_admin *a)
 {
     if (a->result)
-        rdk.event_destroy(a->result);
-    rdk.queue_destroy(a->queue);
-    rdk.AdminOptions_destroy(a->options);
+        rd_kafka_event_destroy(a->result);
+    rd_kafka_queue_destroy(a->queue);
+    rd_kafka_AdminOptions_destroy(a->options);
 }

@@ -417,7 +417,6 @@ END_TEST
 
 /* ---- S3 ------------------------------------------------------------------------------------------ */
 
-#ifdef HF_HAS_CURL
 static struct {
     int listener;
     pthread_t thread;
@@ -747,7 +746,6 @@ START_TEST(a_request_to_a_silent_server_can_be_canceled)
     ck_assert_int_eq(served(get("a", 0, 3)), HF_E_CANCELED);
 }
 END_TEST
-#endif
 
 int main(void)
 {
@@ -770,7 +768,6 @@ int main(void)
     tcase_add_test(c, only_a_setting_or_a_variable_selects_an_issuer);
     tcase_add_test(c, a_file_of_credentials_is_read_as_people_write_it);
     suite_add_tcase(suite, c);
-#ifdef HF_HAS_CURL
     c = tcase_create("s3");
     tcase_add_checked_fixture(c, set_up_server, tear_down_server);
     tcase_add_test(c, a_put_has_its_digests);
@@ -787,7 +784,6 @@ int main(void)
     tcase_add_loop_test(c, an_incomplete_listing_is_an_error, 0, 5);
     tcase_add_test(c, a_request_to_a_silent_server_can_be_canceled);
     suite_add_tcase(suite, c);
-#endif
     srunner_set_fork_status(runner, CK_NOFORK);
     clearenv(); /* of proxies and AWS_* variables */
     srunner_run_all(runner, CK_NORMAL);
