@@ -35,6 +35,7 @@ libuv_dep = dependency('libuv', version: '>=1.44')
 sqlite_dep = dependency('sqlite3', version: '>=3.40')
 zstd_dep = dependency('libzstd', version: '>=1.4.0')
 curl_dep = dependency('libcurl', version: '>=7.84') # curl_easy_init initializes the library, from 7.84 on any thread
+isal_dep = dependency('libisal', version: '>=2.30')
 threads_dep = dependency('threads')
 check_dep = dependency('check', required: get_option('tests'))
 

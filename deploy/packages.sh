@@ -5,7 +5,7 @@
 # shellcheck disable=SC2034 # for those who source this
 BUILD_PACKAGES="gcc libc6-dev meson ninja-build pkg-config libraft-dev libuv1-dev libsqlite3-dev
 libjansson-dev libcurl4-openssl-dev libxxhash-dev libhiredis-dev libedit-dev libzstd-dev libssl-dev liblua5.1-0-dev
-lua-cjson-dev lua-bitop-dev zlib1g-dev liblz4-dev libsnappy-dev libpcre2-dev librdkafka-dev"
+lua-cjson-dev lua-bitop-dev zlib1g-dev liblz4-dev libsnappy-dev libpcre2-dev librdkafka-dev libisal-dev"
 
 step() { printf '\n==> %s\n' "$*"; }
 
@@ -24,7 +24,7 @@ This script supports Debian 12 and 13, but this machine runs '${id:-unknown} ${v
   a C11 compiler, meson >= 1.0, ninja, pkg-config,
   libraft >= 0.22.1 (cowsql/raft), libuv >= 1.44, SQLite >= 3.40, jansson, xxHash, hiredis, libedit, zstd,
   zlib, LZ4, Snappy, PCRE2, OpenSSL >= 3.0, Lua 5.1 with its cjson and bitop as static libraries,
-  libcurl >= 7.84, librdkafka >= 2.0
+  libcurl >= 7.84, librdkafka >= 2.0, ISA-L >= 2.30
 With those in place: meson setup --buildtype=release -Dtests=false build && ninja -C build
 EOF
     return 1

@@ -236,6 +236,8 @@ LIBRARIES = {
     "sqlite3ext.h": "extension",
     "pcre2.h": "dialect",
     "xxhash.h": "base",
+    "isa-l/crc.h": "base",
+    "isa-l/crc64.h": "rdb",
     "zstd.h": "archive batch data tool",
     "zlib.h": "batch tool",
     "lz4frame.h": "batch",

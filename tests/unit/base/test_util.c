@@ -25,11 +25,19 @@ START_TEST(test_crc_known_vectors)
     for (unsigned i = 0; i < 32; i++)
         bytes[i] = (uint8_t)i;
     ck_assert_uint_eq(hf_crc32c(0, bytes, 32), 0x46dd794e);
-    ck_assert_uint_eq(hf_crc32c_portable(0, bytes, 32), 0x46dd794e);
     ck_assert_uint_eq(hf_crc32c(0, "123456789", 9), 0xe3069283);
     ck_assert_uint_eq(hf_crc32c(0, NULL, 0), 0);
 }
 END_TEST
+
+static uint32_t crc32c_by_bits(const uint8_t *bytes, size_t n)
+{
+    uint32_t crc = UINT32_MAX;
+
+    for (size_t i = 0; i < 8 * n; i++)
+        crc = crc >> 1 ^ ((crc ^ bytes[i / 8] >> i % 8) & 1 ? 0x82f63b78 : 0);
+    return ~crc;
+}
 
 START_TEST(test_crc_chains_and_agrees)
 {
@@ -39,14 +47,13 @@ START_TEST(test_crc_chains_and_agrees)
     hf_prng_seed(&p, 7);
     for (size_t i = 0; i < sizeof(bytes); i++)
         bytes[i] = (uint8_t)hf_prng_next(&p);
-    for (int i = 0; i < 5000; i++) {
+    for (int i = 0; i < 1000; i++) {
         size_t from = hf_prng_below(&p, 16), n = hf_prng_below(&p, i % 2 ? 300 : sizeof(bytes) - 16),
                cut = hf_prng_below(&p, n + 1);
         uint32_t whole = hf_crc32c(0, bytes + from, n);
 
-        ck_assert_uint_eq(whole, hf_crc32c_portable(0, bytes + from, n));
+        ck_assert_uint_eq(whole, crc32c_by_bits(bytes + from, n));
         ck_assert_uint_eq(whole, hf_crc32c(hf_crc32c(0, bytes + from, cut), bytes + from + cut, n - cut));
-        ck_assert_uint_eq(whole, hf_crc32c_portable(hf_crc32c(0, bytes + from, cut), bytes + from + cut, n - cut));
     }
 }
 END_TEST

@@ -192,6 +192,12 @@ END_TEST
 
 START_TEST(test_the_checksum_is_that_of_redis)
 {
+    uint8_t bytes[5000]; /* long input takes another path */
+
+    for (size_t i = 0; i < sizeof bytes; i++)
+        bytes[i] = (uint8_t)(i % 251);
+    ck_assert(hf_rdb_crc64(0, bytes, sizeof bytes) == UINT64_C(0x6c4c2253343fec2));
+    ck_assert(hf_rdb_crc64(7, NULL, 0) == 7);
     ck_assert(hf_rdb_crc64(0, "123456789", 9) == UINT64_C(0xe9c6d914c4b8d9ca));
     ck_assert(hf_rdb_crc64(hf_rdb_crc64(0, "1234", 4), "56789", 5) == UINT64_C(0xe9c6d914c4b8d9ca));
 }
