@@ -3,6 +3,7 @@
 #include "object/internal.h"
 
 #include "base/mem.h"
+#include "base/percent.h"
 #include "base/util.h"
 
 #include <stdio.h>
@@ -127,20 +128,11 @@ char *object_xml_text(struct hf_slice xml, const char *name)
     return text;
 }
 
-/* %00 stays as it is. */
 static void decode_url(char *text)
 {
-    char *to = text;
-
-    for (const char *from = text; *from != 0; from++) {
-        uint8_t byte = 0;
-
-        if (*from == '%')
-            (void)hf_parse_hex(hf_slice(from + 1, 2), &byte);
-        *to++ = (char)(byte != 0 ? byte : *from == '+' ? ' ' : *from);
-        from += byte != 0 ? 2 : 0;
-    }
-    *to = 0;
+    for (char *plus = text; (plus = strchr(plus, '+')) != NULL;)
+        *plus = ' ';
+    (void)hf_percent_decode(text);
 }
 
 static bool has_value(struct hf_slice xml, const char *name, const char *value)

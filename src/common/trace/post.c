@@ -2,6 +2,7 @@
 #include "trace/post.h"
 
 #include "base/mem.h"
+#include "base/percent.h"
 #include "base/util.h"
 
 #include <curl/curl.h>
@@ -24,22 +25,21 @@ struct hf_post {
 
 /* The percent-decoded text without the blanks around it; NULL if it has a control character, which could end the
  * header and begin another one. */
-static char *decode(const struct hf_post *p, const char *text, size_t len)
+static char *decode(const char *text, size_t len)
 {
+    char *plain = hf_asprintf("%.*s", (int)len, text), *out;
+    bool is_valid = strstr(plain, "%00") == NULL;
     int n = 0, at = 0;
-    char *plain = len != 0 ? curl_easy_unescape(p->easy, text, (int)len, &n) : NULL, *out;
-    bool is_valid = true;
 
-    if (plain == NULL)
-        return hf_strdup("");
-    for (int i = 0; i < n; i++)
-        is_valid = is_valid && (plain[i] == '\t' || ((uint8_t)plain[i] >= ' ' && plain[i] != 0x7f));
+    (void)hf_percent_decode(plain);
+    for (; plain[n] != 0; n++)
+        is_valid = is_valid && (plain[n] == '\t' || ((uint8_t)plain[n] >= ' ' && plain[n] != 0x7f));
     while (n > 0 && (plain[n - 1] == ' ' || plain[n - 1] == '\t'))
         n--;
     while (at < n && (plain[at] == ' ' || plain[at] == '\t'))
         at++;
     out = is_valid ? hf_asprintf("%.*s", n - at, plain + at) : NULL;
-    curl_free(plain);
+    hf_free(plain);
     return out;
 }
 
@@ -59,8 +59,8 @@ static const char *add_header(struct hf_post *p, const char *text, size_t len)
 
     if (name_len >= len)
         return "must have the form NAME=VALUE,NAME=VALUE; write a comma in a value as %2C";
-    name = decode(p, text, name_len);
-    value = decode(p, text + name_len + 1, len - name_len - 1);
+    name = decode(text, name_len);
+    value = decode(text + name_len + 1, len - name_len - 1);
     if (name == NULL || !is_token(name)) {
         problem = "has a NAME in NAME=VALUE that is not valid for an HTTP header";
     } else if (value == NULL) {

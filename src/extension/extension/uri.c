@@ -1,7 +1,8 @@
 /* uri.c: see uri.h. */
 #include "extension/uri.h"
 
-#include <stdlib.h>
+#include "base/percent.h"
+
 #include <string.h>
 
 #define SCHEME   "file:"
@@ -29,23 +30,12 @@ const char *uri_find(const char *path)
     return start != NULL && start < selector ? start + strlen("/" SCHEME) : path;
 }
 
+/* As in SQLite, a '%' without two digits stands for itself. */
 static bool decode(char *text)
 {
-    char *to = text;
-
-    for (const char *p = text; *p != '\0'; p++, to++) {
-        if (*p == '%' && strspn(p + 1, "0123456789abcdefABCDEF") >= 2) {
-            const char digits[] = {p[1], p[2], '\0'};
-
-            *to = (char)strtol(digits, NULL, 16);
-            p += 2;
-        } else {
-            *to = *p;
-        }
-        if (*to == '\0')
-            return false;
-    }
-    *to = '\0';
+    if (strstr(text, "%00") != NULL)
+        return false;
+    (void)hf_percent_decode(text);
     return true;
 }
 

@@ -1,8 +1,8 @@
 /* baton.c: the state of a stream as a baton: base64 of u32 checksum, u8 version, stream, ticket, token and texts. */
 #include "hrana/exchange.h"
 
+#include "base/base64.h"
 #include "base/util.h"
-#include "hrana/scan.h"
 
 #define VERSION 1
 
@@ -24,7 +24,7 @@ void hf_hrana_baton_put(struct hf_buf *out, const struct hf_hrana_baton *baton, 
     hf_buf_put_u64(&bytes, baton->token);
     hf_buf_put(&bytes, baton->texts.data, baton->texts.len);
     hf_store_u32(bytes.data, checksum_of(hf_slice(bytes.data + 4, bytes.len - 4), database));
-    hf_base64_encode(out, hf_buf_slice(&bytes));
+    hf_base64_encode(out, hf_buf_slice(&bytes), false);
     hf_buf_free(&bytes);
 }
 

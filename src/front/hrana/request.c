@@ -2,6 +2,7 @@
  * before any of it runs. Unknown members are ignored, as the specification requires. */
 #include "hrana/exchange.h"
 
+#include "base/base64.h"
 #include "base/util.h"
 #include "hrana/scan.h"
 #include "http/http.h"

@@ -2,6 +2,7 @@
  * bytes, may begin one string of any length as its last output, and selects the next stage. */
 #include "hrana/exchange.h"
 
+#include "base/base64.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/util.h"
@@ -70,7 +71,7 @@ static void print_piece(struct hf_hrana_printer *p)
     size_t start = out->len;
 
     if (p->at.is_blob) {
-        hf_base64_encode(out, take_piece(&p->at));
+        hf_base64_encode(out, take_piece(&p->at), false); /* as libSQL's server does */
     } else {
         hf_json_string(out, take_piece(&p->at), HF_JSON_SERVER);
         out->len -= 2; /* the quotes */

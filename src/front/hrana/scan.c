@@ -4,7 +4,6 @@
 #include "base/util.h"
 
 #include <ctype.h>
-#include <openssl/evp.h>
 #include <stdlib.h>
 
 /* ---- validation -------------------------------------------------------------------------------------- */
@@ -266,42 +265,4 @@ bool hf_scan_double(struct hf_slice value, struct hf_buf *scratch, double *out)
     hf_buf_put_u8(scratch, 0);
     *out = strtod((const char *)scratch->data, NULL);
     return true;
-}
-
-/* ---- base64 ------------------------------------------------------------------------------------------ */
-
-void hf_base64_encode(struct hf_buf *out, struct hf_slice bytes)
-{
-    (void)EVP_EncodeBlock(hf_buf_reserve(out, (bytes.len + 2) / 3 * 4 + 1), bytes.ptr, (int)bytes.len);
-    out->len += (bytes.len * 4 + 2) / 3;
-}
-
-static int digit_value(int c)
-{
-    if (isalpha(c))
-        return isupper(c) ? c - 'A' : c - 'a' + 26;
-    return isdigit(c) ? c - '0' + 52 : c == '+' ? 62 : c == '/' ? 63 : -1;
-}
-
-bool hf_base64_decode(struct hf_buf *out, struct hf_slice text)
-{
-    uint8_t *p = hf_buf_reserve(out, text.len / 4 * 3 + 2);
-    unsigned bits = 0, count = 0;
-
-    for (int i = 0; i < 2 && text.len != 0 && text.ptr[text.len - 1] == '='; i++)
-        text.len--;
-    for (size_t i = 0; i < text.len; i++) {
-        int value = digit_value(text.ptr[i]);
-
-        if (value < 0)
-            return false;
-        bits = (bits & 0xff) << 6 | (unsigned)value;
-        count += 6;
-        if (count >= 8) {
-            count -= 8;
-            *p++ = (uint8_t)(bits >> count);
-        }
-    }
-    out->len = (size_t)(p - out->data);
-    return text.len % 4 != 1;
 }

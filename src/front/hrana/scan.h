@@ -27,9 +27,4 @@ bool hf_scan_double(struct hf_slice value, struct hf_buf *scratch, double *out);
 /* Reports whether the value is this string, written without escapes. */
 bool hf_scan_is(struct hf_slice value, const char *word);
 
-/* Appends base64 without padding, as libSQL's server does. */
-void hf_base64_encode(struct hf_buf *out, struct hf_slice bytes);
-/* Appends the bytes. Padding is optional. */
-bool hf_base64_decode(struct hf_buf *out, struct hf_slice text);
-
 #endif

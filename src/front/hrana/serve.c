@@ -3,6 +3,7 @@
  *   head -> (login, if the body is large) -> body -> login or ticket -> token -> SQL.RUN -> response */
 #include "hrana/internal.h"
 
+#include "base/base64.h"
 #include "base/util.h"
 #include "command/status.h"
 #include "hrana/scan.h"

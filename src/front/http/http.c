@@ -1,6 +1,7 @@
 /* http.c: see http.h. A request whose length is ambiguous is refused, because a proxy might read it differently. */
 #include "http/http.h"
 
+#include "base/percent.h"
 #include "base/util.h"
 
 #include <ctype.h>
@@ -20,12 +21,13 @@ struct hf_slice hf_http_cut(struct hf_slice *text, char separator)
 
 void hf_http_unescape(struct hf_buf *out, struct hf_slice text)
 {
-    for (size_t i = 0; i < text.len; i++) {
-        uint8_t c = text.ptr[i];
+    char *plain = (char *)hf_buf_reserve(out, text.len + 1);
 
-        if (c == '%' && text.len - i > 2 && hf_parse_hex(hf_slice(text.ptr + i + 1, 2), &c))
-            i += 2;
-        hf_buf_put_u8(out, c);
+    hf_buf_put(out, text.ptr, text.len);
+    plain[text.len] = 0;
+    if (strlen(plain) == text.len) {
+        (void)hf_percent_decode(plain);
+        out->len -= text.len - strlen(plain);
     }
 }
 

@@ -56,7 +56,7 @@ void hf_http_free(struct hf_http_request *r);
 
 /* Removes and returns the text before the first separator, or all of it. */
 struct hf_slice hf_http_cut(struct hf_slice *text, char separator);
-/* Appends the percent-decoded text. An invalid escape is copied. */
+/* Appends the percent-decoded text. An invalid escape, "%00" and a text with a zero byte are copied. */
 void hf_http_unescape(struct hf_buf *out, struct hf_slice text);
 /* Empties a buffer, and keeps its memory only if that is small. */
 void hf_http_recycle(struct hf_buf *b);

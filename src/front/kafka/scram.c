@@ -2,6 +2,7 @@
 #include "kafka/scram.h"
 
 #include "base/assert.h"
+#include "base/base64.h"
 #include "base/util.h"
 
 #include <openssl/crypto.h>
@@ -89,19 +90,12 @@ void hf_scram_salt(struct hf_slice stored, const char *cluster_id, struct hf_sli
 
 /* ---- messages ------------------------------------------------------------------------------------- */
 
-static void put_base64(struct hf_buf *out, struct hf_slice bytes)
-{
-    uint8_t *to = hf_buf_reserve(out, (bytes.len + 2) / 3 * 4 + 1);
-
-    out->len += (size_t)EVP_EncodeBlock(to, bytes.ptr, (int)bytes.len);
-}
-
 static bool is_base64_of(struct hf_slice text, struct hf_slice bytes)
 {
     struct hf_buf expected = {0};
     bool is_same;
 
-    put_base64(&expected, bytes);
+    hf_base64_encode(&expected, bytes, true);
     is_same = hf_slice_eq(text, hf_buf_slice(&expected));
     hf_buf_free(&expected);
     return is_same;
@@ -180,7 +174,7 @@ void hf_scram_challenge(struct hf_slice client_first, const char *server_nonce, 
     hf_buf_put(out, "r=", 2);
     hf_buf_put(out, first.nonce.ptr, first.nonce.len);
     hf_buf_printf(out, "%s,s=", server_nonce);
-    put_base64(out, salt);
+    hf_base64_encode(out, salt, true);
     hf_buf_printf(out, ",i=%u", iterations);
 }
 
@@ -239,7 +233,7 @@ const struct hf_verifier *hf_scram_verify(const struct hf_scram_exchange *exchan
         found = v;
         sign(hash, keys + size_of(hash), hf_buf_slice(&text), signature);
         hf_buf_put(out, "v=", 2);
-        put_base64(out, hf_slice(signature, size_of(hash)));
+        hf_base64_encode(out, hf_slice(signature, size_of(hash)), true);
     }
     hf_buf_free(&text);
     return found;

@@ -1,28 +1,25 @@
 /* json.c: the page's JSON. Requests are parsed with jansson; replies are written straight into the response. */
 #include "ui/json.h"
 
+#include "base/base64.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "value/value.h"
 
 #include <jansson.h>
-#include <openssl/evp.h>
 #include <stdio.h>
 
 /* ---- writing ------------------------------------------------------------------------------------- */
 
 void hf_json_put_bytes(struct hf_buf *out, struct hf_slice bytes)
 {
-    uint8_t *digits;
-
     if (hf_utf8_valid_len(bytes) == bytes.len) {
         hf_json_string(out, bytes, HF_JSON_SERVER);
         return;
     }
     hf_buf_printf(out, "{\"base64\":\"");
-    digits = hf_buf_reserve(out, (bytes.len + 2) / 3 * 4 + 1);
-    out->len += (size_t)EVP_EncodeBlock(digits, bytes.ptr, (int)bytes.len);
+    hf_base64_encode(out, bytes, true);
     hf_buf_printf(out, "\"}");
 }
 
@@ -118,22 +115,6 @@ void hf_json_free_login(struct hf_json_login *login)
     memset(login, 0, sizeof *login);
 }
 
-/* Appends the decoded bytes. EVP_DecodeBlock alone would accept blanks and misplaced padding. */
-static bool read_base64(struct hf_buf *out, const char *text, size_t n)
-{
-    size_t padding = n - strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
-
-    if (n % 4 != 0 || padding > 2 || strspn(text + n - padding, "=") != padding)
-        return false;
-    if (n != 0) {
-        uint8_t *bytes = hf_buf_reserve(out, n / 4 * 3);
-
-        (void)EVP_DecodeBlock(bytes, (const uint8_t *)text, (int)n);
-        out->len += n / 4 * 3 - padding;
-    }
-    return true;
-}
-
 static const json_t *base64_of(const json_t *word)
 {
     const json_t *text = json_object_size(word) == 1 ? json_object_get(word, "base64") : NULL;
@@ -149,8 +130,9 @@ static bool is_command(const json_t *command)
     for (size_t i = 0; is_right && i < json_array_size(command); i++) {
         const json_t *word = json_array_get(command, i), *text = base64_of(word);
 
-        is_right = json_is_string(word) ||
-                   (text != NULL && read_base64(&bytes, json_string_value(text), json_string_length(text)));
+        is_right =
+            json_is_string(word) ||
+            (text != NULL && hf_base64_decode(&bytes, hf_slice(json_string_value(text), json_string_length(text))));
         bytes.len = 0;
     }
     hf_buf_free(&bytes);
@@ -167,7 +149,7 @@ static void visit_command(const json_t *command, void (*cb)(void *data, const st
         const json_t *word = json_array_get(command, i), *text = base64_of(word);
 
         if (text != NULL)
-            (void)read_base64(&decoded[i], json_string_value(text), json_string_length(text));
+            (void)hf_base64_decode(&decoded[i], hf_slice(json_string_value(text), json_string_length(text)));
         at[i] = text != NULL ? hf_buf_slice(&decoded[i]) : hf_slice(json_string_value(word), json_string_length(word));
     }
     cb(data, &(struct hf_args){at, n});

@@ -3,8 +3,8 @@
  * releases accept that rule. */
 #include "server/scrape.h"
 
+#include "base/base64.h"
 #include "client/lone.h"
-#include "hrana/scan.h"
 #include "http/http.h"
 #include "ui/guard.h"
 

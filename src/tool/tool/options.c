@@ -4,6 +4,7 @@
 
 #include "base/address.h"
 #include "base/assert.h"
+#include "base/percent.h"
 #include "base/secret.h"
 #include "base/util.h"
 #include "reach/reach.h"
@@ -57,27 +58,6 @@ static bool is_port(const char *text)
 
 /* ---- redis://user:password@host:port/0 --------------------------------------------------------------------- */
 
-/* %40 is '@'. In place; false: not of that form. */
-static bool decode_percents(char *text)
-{
-    char *to = text;
-
-    for (const char *p = text; *p; p++) {
-        uint8_t byte;
-
-        if (*p != '%') {
-            *to++ = *p;
-            continue;
-        }
-        if (!hf_parse_hex(hf_slice(p + 1, 2), &byte) || byte == 0)
-            return false;
-        *to++ = (char)byte;
-        p += 2;
-    }
-    *to = 0;
-    return true;
-}
-
 bool hf_options_take_url(struct hf_tool *tool, char *uri, const char *what)
 {
     char *slashes = strstr(uri, "://"), *at, *colon, *path, *host;
@@ -103,7 +83,7 @@ bool hf_options_take_url(struct hf_tool *tool, char *uri, const char *what)
             tool->user = *host ? host : NULL;
         }
         tool->password = colon ? colon + 1 : host;
-        if (!decode_percents(host) || (colon && !decode_percents(colon + 1)))
+        if (!hf_percent_decode(host) || (colon && !hf_percent_decode(colon + 1)))
             return hf_tool_fail(false, "%s has a '%%' that is not followed by two hexadecimal digits", what);
         host = at + 1;
     }

@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "base/util.h"
 
 #include <ctype.h>
@@ -446,6 +447,17 @@ START_TEST(test_parse_hex_u64)
 }
 END_TEST
 
+START_TEST(test_percent_decoding)
+{
+    char valid[] = "%41%2b+%2541%e4%FF", invalid[] = "%00%4%zz%%41%";
+
+    ck_assert(hf_percent_decode(valid));
+    ck_assert_str_eq(valid, "A++%41\xe4\xff");
+    ck_assert(!hf_percent_decode(invalid));
+    ck_assert_str_eq(invalid, "%00%4%zz%A%");
+}
+END_TEST
+
 TCase *util_case(void)
 {
     TCase *tc = tcase_create("util");
@@ -467,5 +479,6 @@ TCase *util_case(void)
     tcase_add_test(tc, test_every_byte_as_a_hexadecimal_digit);
     tcase_add_test(tc, test_parse_hex);
     tcase_add_test(tc, test_parse_hex_u64);
+    tcase_add_test(tc, test_percent_decoding);
     return tc;
 }

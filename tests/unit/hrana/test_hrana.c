@@ -1,4 +1,5 @@
 /* test_hrana.c: the parsers of HTTP and JSON, batons, and the conversion of requests. */
+#include "base/base64.h"
 #include "base/json.h"
 #include "hrana/call.h"
 #include "hrana/exchange.h"
@@ -238,7 +239,7 @@ START_TEST(long_strings_are_printed_in_pieces)
         hf_json_string(&expected, hf_buf_slice(&value), HF_JSON_SERVER);
         ck_assert_ptr_nonnull(memmem(text.data, text.len, expected.data + 1, expected.len - 2));
         expected.len = 0;
-        hf_base64_encode(&expected, hf_buf_slice(&value));
+        hf_base64_encode(&expected, hf_buf_slice(&value), false);
         ck_assert_ptr_nonnull(memmem(text.data, text.len, expected.data, expected.len));
     }
     hf_buf_free(&value);

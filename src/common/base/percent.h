@@ -1,0 +1,11 @@
+/* percent.h: the percent-encoding of URLs. It needs only the C library, because the SQLite extension contains it. */
+#ifndef HF_BASE_PERCENT_H
+#define HF_BASE_PERCENT_H
+
+#include <stdbool.h>
+
+/* Decodes the text in place. "%00", and a '%' without two hexadecimal digits, stay as they are; it returns false if the
+ * text has one of them. */
+bool hf_percent_decode(char *text);
+
+#endif
