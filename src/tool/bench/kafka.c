@@ -2,7 +2,6 @@
 #include "bench/kafka.h"
 
 #include <errno.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -162,43 +161,19 @@ static bool log_in(struct hf_bench_kafka *k, const struct hf_tool *tool)
     return hf_bench_kafka_send(k) && hf_bench_kafka_receive(k) && hf_bench_kafka_is_ok(k, "SaslAuthenticate");
 }
 
-static int connect_to(const struct addrinfo *address, uint64_t timeout_ms)
-{
-    struct timeval limit = {.tv_sec = (time_t)(timeout_ms / 1000), .tv_usec = (long)(timeout_ms % 1000 * 1000)};
-    int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1, error;
-
-    if (fd < 0)
-        return -1;
-    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
-    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
-    if (connect(fd, address->ai_addr, address->ai_addrlen) == 0)
-        return fd;
-    error = errno;
-    close(fd);
-    errno = error;
-    return -1;
-}
-
 bool hf_bench_kafka_open(struct hf_bench_kafka *k, const struct hf_tool *tool, const char *address)
 {
-    char host[HF_TOOL_SERVER_SIZE], service[16], text[256];
-    struct addrinfo *found;
-    int port, error;
+    static const struct hf_tool plain; /* without TLS or a password, a connection sends nothing */
+    char host[HF_TOOL_SERVER_SIZE], text[sizeof k->trouble];
+    redisContext *link;
 
     *k = (struct hf_bench_kafka){.fd = -1};
-    if (!hf_reach_split_server(address, host, sizeof host, &port))
+    if (!hf_reach_split_server(address, host, sizeof host, &(int){0}))
         return hf_bench_kafka_fail(k, "'%s' is not HOST:PORT", address);
-    snprintf(service, sizeof service, "%d", port);
-    error = getaddrinfo(host, service, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found);
-    if (error != 0)
-        return hf_bench_kafka_fail(k, "cannot resolve %s: %s", host, gai_strerror(error));
-    for (const struct addrinfo *a = found; a && k->fd < 0; a = a->ai_next)
-        k->fd = connect_to(a, tool->timeout_ms);
-    error = errno;
-    freeaddrinfo(found);
-    if (k->fd < 0)
-        return hf_bench_kafka_fail(k, "cannot connect to %s: %s", address, strerror_r(error, text, sizeof text));
+    if ((link = hf_tool_connect(&plain, address, tool->timeout_ms, text, sizeof text)) == NULL)
+        return hf_bench_kafka_fail(k, "%s", text);
+    k->fd = redisFreeKeepFd(link);
+    setsockopt(k->fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     if (tool->is_secure) {
         k->ssl = hf_secure_new(tool, k->fd, host, text, sizeof text);
         if (!k->ssl)

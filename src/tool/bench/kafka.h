@@ -1,5 +1,6 @@
 /* kafka.h: a small blocking client of Kafka's protocol for `holdfast bench topic`. It uses only versions without tagged
- * fields. One thread uses a connection at a time. */
+ * fields. One thread uses a connection at a time. librdkafka needs more processor time for a record than the broker, so
+ * it would limit the measured rates. */
 #ifndef HF_BENCH_KAFKA_H
 #define HF_BENCH_KAFKA_H
 
