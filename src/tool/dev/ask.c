@@ -1,6 +1,7 @@
 /* ask.c: queries the status of the nodes of `holdfast dev`, and waits for them to reach a given state. */
 #include "base/util.h"
 #include "dev/dev.h"
+#include "tool/info.h"
 #include "tool/tools.h"
 
 #include <inttypes.h>
@@ -44,21 +45,6 @@ static redisReply *ask(const struct hf_dev *d, uint32_t n, const char *command)
     return reply;
 }
 
-/* The value of a field in INFO's text, "" when it is not there. */
-static void take_field(const char *info, const char *name, char *out, size_t size)
-{
-    size_t n = strlen(name);
-
-    *out = 0;
-    for (const char *p = info; p; p = strchr(p, '\n')) {
-        p += *p == '\n';
-        if (strncmp(p, name, n) == 0 && p[n] == ':') {
-            snprintf(out, size, "%.*s", (int)strcspn(p + n + 1, "\r\n"), p + n + 1);
-            return;
-        }
-    }
-}
-
 /* An idle node has no port for clients. It is ready when the cluster lists it. */
 static bool ask_idle(const struct hf_dev *d, uint32_t n, struct hf_dev_info *out)
 {
@@ -87,7 +73,7 @@ static void ask_shard(const struct hf_dev *d, uint32_t n, struct hf_dev_info *ou
     redisReply *reply = ask(d, n, "INFO shards");
 
     if (reply && reply->type == REDIS_REPLY_STRING)
-        take_field(reply->str, "shard", out->shard, sizeof out->shard);
+        hf_info_text(reply, "shard", out->shard, sizeof out->shard);
     freeReplyObject(reply);
 }
 
@@ -96,17 +82,15 @@ bool hf_dev_ask(const struct hf_dev *d, uint32_t n, struct hf_dev_info *out)
     static bool is_said;
     redisReply *reply = ask(d, n, "INFO raft");
     bool ok = reply && reply->type == REDIS_REPLY_STRING;
-    char ready[8];
 
     *out = (struct hf_dev_info){0};
     if (ok) {
-        take_field(reply->str, "raft_state", out->role, sizeof out->role);
-        take_field(reply->str, "raft_term", out->term, sizeof out->term);
-        take_field(reply->str, "raft_commit_index", out->commit, sizeof out->commit);
-        take_field(reply->str, "raft_applied_index", out->applied, sizeof out->applied);
-        take_field(reply->str, "raft_problem", out->problem, sizeof out->problem);
-        take_field(reply->str, "raft_ready", ready, sizeof ready);
-        out->is_ready = strcmp(ready, "1") == 0;
+        hf_info_text(reply, "raft_state", out->role, sizeof out->role);
+        hf_info_text(reply, "raft_term", out->term, sizeof out->term);
+        hf_info_text(reply, "raft_commit_index", out->commit, sizeof out->commit);
+        hf_info_text(reply, "raft_applied_index", out->applied, sizeof out->applied);
+        hf_info_text(reply, "raft_problem", out->problem, sizeof out->problem);
+        out->is_ready = hf_info_number(reply, "raft_ready") == 1;
         if (d->shards != 0)
             ask_shard(d, n, out);
     } else if (!reply && d->shards != 0) {
@@ -253,16 +237,10 @@ static bool wait_for_field(const struct hf_dev *d, uint32_t n, const char *field
 
     do {
         redisReply *reply = ask(d, n, "INFO members");
-        bool is_equal = false;
+        bool is_equal =
+            reply && reply->type == REDIS_REPLY_STRING &&
+            hf_slice_eq(hf_info_field(reply, field), is_field ? hf_info_field(reply, value) : hf_slice_str(value));
 
-        if (reply && reply->type == REDIS_REPLY_STRING) {
-            char found[32], wanted[32];
-
-            take_field(reply->str, field, found, sizeof found);
-            if (is_field)
-                take_field(reply->str, value, wanted, sizeof wanted);
-            is_equal = strcmp(found, is_field ? wanted : value) == 0;
-        }
         freeReplyObject(reply);
         if (is_equal)
             return true;
