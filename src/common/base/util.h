@@ -15,8 +15,6 @@ static inline uint64_t hf_min_u64(uint64_t a, uint64_t b)
 
 /* CRC-32C (Castagnoli, RFC 3720), hardware-assisted where the CPU has it. Start with crc 0; chainable. */
 uint32_t hf_crc32c(uint32_t crc, const void *data, size_t n);
-/* The same checksum in software; the fallback of hf_crc32c. */
-uint32_t hf_crc32c_portable(uint32_t crc, const void *data, size_t n);
 
 /* xoshiro256** seeded through splitmix64. Deterministic for a seed on every machine. */
 struct hf_prng {
