@@ -4,9 +4,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/sql_token.h"
 #include "engine/column.h"
 #include "engine/engine.h"
-#include "pipeline/ddl.h"
 
 #include <string.h>
 
@@ -18,6 +18,26 @@ static struct hf_slice join(const char *start, const uint8_t *text, size_t len)
     for (size_t i = 0; i < n + len; i++)
         all[i] = i < n ? (uint8_t)start[i] : text[i - n];
     return hf_slice(all, n + len);
+}
+
+/* The lexer must find the same tokens in the lines of a text as in the whole. */
+static void compare_tokens(struct hf_slice text)
+{
+    struct hf_slice whole = text;
+    uint8_t closing = 0;
+
+    for (size_t at = 0, n; at < text.len; at += n) {
+        const uint8_t *end = memchr(text.ptr + at, '\n', text.len - at);
+
+        n = end != NULL ? (size_t)(end - text.ptr) + 1 - at : text.len - at;
+        for (struct hf_slice token, line = hf_slice(text.ptr + at, n);
+             (token = hf_sql_token_in_line(&line, &closing)).len != 0;) {
+            struct hf_slice expected = hf_sql_token(&whole);
+
+            HF_ASSERT(token.ptr == expected.ptr && (token.len == expected.len || closing != 0));
+        }
+    }
+    HF_ASSERT(hf_sql_token(&whole).len == 0);
 }
 
 static void parse(struct hf_slice create, struct hf_slice alter)
@@ -81,7 +101,7 @@ static void change_table(struct hf_slice create, struct hf_slice alter)
 /* A constraint with random() can fail at any check, and CREATE TABLE AS can run forever. */
 static bool is_unpredictable(struct hf_slice text)
 {
-    for (struct hf_slice token; (token = hf_ddl_token(&text)).len != 0;)
+    for (struct hf_slice token; (token = hf_sql_token(&text)).len != 0;)
         if (hf_slice_is(token, "random") || hf_slice_is(token, "randomblob") || hf_slice_is(token, "with"))
             return true;
     return false;
@@ -94,6 +114,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct hf_slice create = join("CREATE TABLE t ", data, n);
     struct hf_slice alter = join("ALTER TABLE t ALTER COLUMN ", data + n, size - n);
 
+    compare_tokens(hf_slice(data, size));
     parse(create, alter);
     if (!is_unpredictable(hf_slice(data, size)))
         change_table(create, alter);

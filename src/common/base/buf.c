@@ -23,21 +23,6 @@ int hf_slice_cmp(struct hf_slice a, struct hf_slice b)
     return a.len < b.len ? -1 : 1;
 }
 
-static uint8_t lower_ascii(uint8_t c)
-{
-    return c >= 'A' && c <= 'Z' ? (uint8_t)(c + ('a' - 'A')) : c;
-}
-
-bool hf_slice_is(struct hf_slice s, const char *word)
-{
-    for (size_t i = 0; i < s.len; i++) {
-        /* The final 0 of word must stop the walk even when the slice itself holds a 0 byte. */
-        if (word[i] == '\0' || lower_ascii(s.ptr[i]) != lower_ascii((uint8_t)word[i]))
-            return false;
-    }
-    return word[s.len] == '\0';
-}
-
 void hf_buf_free(struct hf_buf *b)
 {
     uint8_t *data = b->data;

@@ -2,7 +2,7 @@
 #ifndef HF_PIPELINE_DDL_H
 #define HF_PIPELINE_DDL_H
 
-#include "base/buf.h"
+#include "base/sql_token.h"
 
 /* The names are tokens of the text, possibly quoted. */
 struct hf_ddl {
@@ -18,8 +18,6 @@ bool hf_ddl_parse(struct hf_slice sql, struct hf_ddl *out);
 struct hf_slice hf_ddl_trigger_table(struct hf_slice sql);
 /* Returns the text after the first statement. Each statement in the body of a trigger counts separately. */
 struct hf_slice hf_ddl_skip(struct hf_slice sql);
-/* Removes the next word, quoted text or other character, and returns it; at the end it is empty. */
-struct hf_slice hf_ddl_token(struct hf_slice *text);
 /* Appends a name without its quotes. */
 void hf_ddl_unquote(struct hf_slice name, struct hf_buf *out);
 

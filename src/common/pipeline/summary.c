@@ -12,11 +12,11 @@ void hf_summary_condense(struct hf_slice sql, struct hf_buf *out)
     size_t room = hf_ddl_parse(sql, &ddl) ? HF_SUMMARY_DDL_BYTES_MAX : HF_SUMMARY_TEXT_BYTES_MAX, start = out->len;
     const uint8_t *end = NULL; /* of the previous token */
 
-    for (struct hf_slice token; (token = hf_ddl_token(&sql)).len != 0;) {
+    for (struct hf_slice token; (token = hf_sql_token(&sql)).len != 0;) {
         struct hf_slice rest = sql;
         size_t n_spaces = out->len != start && token.ptr != end;
 
-        if (token.ptr[0] == ';' && (out->len == start || hf_ddl_token(&rest).len == 0))
+        if (token.ptr[0] == ';' && (out->len == start || hf_sql_token(&rest).len == 0))
             continue;
         hf_buf_put(out, " ", n_spaces);
         if (n_spaces + token.len > room) {
@@ -38,7 +38,7 @@ static uint64_t shape_of(struct hf_slice text)
 {
     uint64_t hash = UINT64_C(0xcbf29ce484222325);
 
-    for (struct hf_slice token; (token = hf_ddl_token(&text)).len != 0;) {
+    for (struct hf_slice token; (token = hf_sql_token(&text)).len != 0;) {
         if (token.ptr[0] == '\'' || (token.ptr[0] >= '0' && token.ptr[0] <= '9'))
             break;
         for (size_t i = 0; i < token.len; i++)

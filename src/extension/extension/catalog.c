@@ -1,6 +1,7 @@
 /* catalog.c: see catalog.h, and https://sqlite.org/fileformat.html */
 #include "extension/catalog.h"
 
+#include "base/sql_token.h"
 #include "extension/host.h"
 #include "extension/wire.h"
 
@@ -39,33 +40,23 @@ static bool is_same(struct hf_slice a, struct hf_slice b)
     return a.len == b.len && n == a.len;
 }
 
-static bool is_word_byte(uint8_t c)
+static bool has_word(struct hf_slice sql, const char *word)
 {
-    return c == '_' || (c >= '0' && c <= '9') || (fold(c) >= 'a' && fold(c) <= 'z');
-}
-
-static bool has_word(struct hf_slice text, struct hf_slice word)
-{
-    for (size_t i = 1; i + word.len < text.len; i++)
-        if ((text.ptr[i] | 0x20) == word.ptr[0] && !is_word_byte(text.ptr[i - 1]) &&
-            !is_word_byte(text.ptr[i + word.len]) && is_same(hf_slice(text.ptr + i, word.len), word))
+    while (sql.len != 0)
+        if (hf_slice_is(hf_sql_token(&sql), word))
             return true;
     return false;
 }
 
+/* Whether the text has more than names, keywords and commas between its first parenthesis and its last token. */
 static bool may_compute(struct hf_slice sql)
 {
-    static const char *const operators[] = {"glob", "like", "match", "regexp"};
-    const uint8_t *open = sql.len != 0 ? memchr(sql.ptr, '(', sql.len) : NULL;
-
-    if (open == NULL)
-        return false;
-    sql = hf_slice(open, sql.len - (size_t)(open - sql.ptr));
-    for (size_t i = 1; i + 1 < sql.len; i++)
-        if (!is_word_byte(sql.ptr[i]) && strchr("\" ,`[]\t\r\n", sql.ptr[i]) == NULL)
-            return true;
-    for (size_t i = 0; i < sizeof operators / sizeof operators[0]; i++)
-        if (has_word(sql, hf_slice_str(operators[i])))
+    while (sql.len != 0 && !hf_slice_is(hf_sql_token(&sql), "("))
+        continue;
+    if (has_word(sql, "glob") || has_word(sql, "like") || has_word(sql, "match") || has_word(sql, "regexp"))
+        return true;
+    for (struct hf_slice token; (token = hf_sql_token(&sql)).len != 0 && sql.len != 0;)
+        if (!hf_sql_is_word_byte(token.ptr[0]) && strchr("\"`[,", token.ptr[0]) == NULL)
             return true;
     return false;
 }
@@ -153,7 +144,7 @@ static int add_row(struct walk *w)
     if (is_same(fields[TYPE], hf_slice_str("index"))) {
         bytes_put_slice(list, fields[NAME]);
     } else if (is_same(fields[TYPE], hf_slice_str("table"))) {
-        list = has_word(fields[SQL], hf_slice_str("as")) ? &w->generating : &w->plain;
+        list = has_word(fields[SQL], "as") ? &w->generating : &w->plain;
     } else {
         return SQLITE_OK;
     }

@@ -1,6 +1,7 @@
 /* file.c: SQLite's methods for a Holdfast database. See file.h and file_state.h. */
 #include "extension/file_state.h"
 
+#include "base/sql_token.h"
 #include "base/util.h"
 #include "reach/reach.h"
 #include "reach/variables.h"
@@ -8,7 +9,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #define CACHE_MB_DEFAULT 32ul
 #define CACHE_MB_MIN     4ul /* several windows of read-ahead */
@@ -280,8 +280,9 @@ sqlite3_stmt *file_running_write(const struct file *f)
 bool file_has_verb(const struct file *f, sqlite3_stmt *s, const char *verb)
 {
     const char *sql = f->host->api->sql(s);
+    struct hf_slice text = hf_slice_str(sql != NULL ? sql : "");
 
-    return sql != NULL && strncasecmp(sql + strspn(sql, " \t\r\n"), verb, strlen(verb)) == 0;
+    return hf_slice_is(hf_sql_verb(&text), verb);
 }
 
 /* ---- opening ------------------------------------------------------------------------------------------- */

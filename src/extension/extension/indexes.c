@@ -8,7 +8,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #define NAME_BYTES       128
 #define EXPRESSION_BYTES 200
@@ -256,25 +255,12 @@ static int compare(struct file *f, struct watched_index *w, int code)
     return SQLITE_OK;
 }
 
-static const char *skip_comments(const char *sql)
-{
-    for (;;) {
-        const char *closer, *end;
-
-        sql += strspn(sql, " \t\r\n;");
-        closer = strncmp(sql, "--", 2) == 0 ? "\n" : strncmp(sql, "/*", 2) == 0 ? "*/" : NULL;
-        if (closer == NULL || (end = strstr(sql + 2, closer)) == NULL)
-            return sql;
-        sql = end + strlen(closer);
-    }
-}
-
 static bool is_dropping(const struct file *f)
 {
     const sqlite3_api_routines *api = f->host->api;
 
     for (sqlite3_stmt *s = NULL; (s = api->next_stmt(*f->db, s)) != NULL;)
-        if (api->stmt_busy(s) && api->sql(s) != NULL && strncasecmp(skip_comments(api->sql(s)), "DROP", 4) == 0)
+        if (api->stmt_busy(s) && file_has_verb(f, s, "DROP"))
             return true;
     return false;
 }

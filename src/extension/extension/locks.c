@@ -12,7 +12,6 @@
 #include <dlfcn.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <strings.h>
 #include <unistd.h>
 
 #define STATEMENTS_MAX 2048   /* a longer search would cost more than the round trip that it saves */
@@ -84,15 +83,12 @@ static bool find_writing_statement(const struct file *f, sqlite3_stmt **out)
 }
 
 /* SQLite also counts VACUUM INTO, some pragmas and CREATE TABLE IF NOT EXISTS as writes. */
-static bool always_writes(const char *sql)
+static bool always_writes(const struct file *f, sqlite3_stmt *s)
 {
     static const char *const verbs[] = {"BEGIN", "INSERT", "UPDATE", "DELETE", "REPLACE", "WITH"};
 
-    if (sql == NULL)
-        return false;
-    sql += strspn(sql, " \t\r\n");
     for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
-        if (strncasecmp(sql, verbs[i], strlen(verbs[i])) == 0)
+        if (file_has_verb(f, s, verbs[i]))
             return true;
     return false;
 }
@@ -109,7 +105,7 @@ static bool is_about_to_write(const struct file *f)
         return false;
     if (f->expects_retry && s == f->retried)
         return true;
-    return s != NULL && always_writes(api->sql(s)) && api->db_name(*f->db, 2) == NULL &&
+    return s != NULL && always_writes(f, s) && api->db_name(*f->db, 2) == NULL &&
            api->db_filename(*f->db, "temp") == NULL;
 }
 

@@ -11,9 +11,9 @@
 #include "hrana/dump.h"
 
 #include "base/mem.h"
+#include "base/sql_token.h"
 #include "base/util.h"
 #include "hrana/literal.h"
-#include "pipeline/ddl.h"
 
 #include <inttypes.h>
 
@@ -403,7 +403,7 @@ static bool take_token(struct hf_slice *text, struct hf_slice *token)
 {
     const uint8_t *start = text->ptr;
 
-    *token = hf_ddl_token(text);
+    *token = hf_sql_token(text);
     return memchr(start, '\n', (size_t)(token->ptr - start)) != NULL;
 }
 

@@ -3,10 +3,10 @@
 #include "hrana/exchange.h"
 
 #include "base/base64.h"
+#include "base/sql_token.h"
 #include "base/util.h"
 #include "hrana/scan.h"
 #include "http/http.h"
-#include "pipeline/ddl.h"
 
 #include <stdio.h>
 
@@ -123,19 +123,19 @@ static bool read_sql(struct parser *p, struct hf_slice sql, struct hf_slice sql_
 /* Reports whether the text is just COMMIT, END or ROLLBACK, without a savepoint. */
 static bool ends_transaction(struct hf_slice sql)
 {
-    struct hf_slice word = hf_ddl_token(&sql);
+    struct hf_slice word = hf_sql_token(&sql);
 
     if (!hf_slice_is(word, "COMMIT") && !hf_slice_is(word, "END") && !hf_slice_is(word, "ROLLBACK"))
         return false;
     do
-        word = hf_ddl_token(&sql);
+        word = hf_sql_token(&sql);
     while (hf_slice_is(word, "TRANSACTION") || hf_slice_is(word, ";"));
     return word.len == 0;
 }
 
 static void note_end(struct parser *p, const struct hf_step *step)
 {
-    struct hf_slice rest = step->sql, word = hf_ddl_token(&rest);
+    struct hf_slice rest = step->sql, word = hf_sql_token(&rest);
     bool ends = step->kind != HF_STEP_DESCRIBE && ends_transaction(step->sql);
 
     p->x->ends_transaction = ends && step->condition.len == 0;
@@ -404,7 +404,7 @@ static bool read_query(struct parser *p, struct hf_slice json, bool with_params,
 
 static bool is_foreign_keys_pragma(struct hf_slice sql)
 {
-    return hf_slice_is(hf_ddl_token(&sql), "PRAGMA") && hf_slice_is(hf_ddl_token(&sql), "foreign_keys");
+    return hf_slice_is(hf_sql_token(&sql), "PRAGMA") && hf_slice_is(hf_sql_token(&sql), "foreign_keys");
 }
 
 /* Finds the statement before which an implicit transaction begins, or UINT32_MAX if none is needed. A request that only
@@ -421,7 +421,7 @@ static bool plan_transaction(struct parser *p, struct hf_reader items, uint32_t 
         if (!read_query(p, item, false, &sql))
             return false;
         rest = sql;
-        word = hf_ddl_token(&rest);
+        word = hf_sql_token(&rest);
         ends = ends_transaction(sql);
         if (pragmas == count && is_foreign_keys_pragma(sql))
             pragmas++;

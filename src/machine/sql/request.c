@@ -1,6 +1,7 @@
 /* request.c: converts the commands of Redis clients to pipelines, and results to their replies. */
 #include "sql/internal.h"
 
+#include "base/sql_token.h"
 #include "base/util.h"
 #include "command/args.h"
 #include "command/nest.h"
@@ -57,42 +58,6 @@ bool hf_sql_find_database(const struct hf_command *row, const struct hf_args *ar
 
 /* ---- the first words of a statement -------------------------------------------------------------- */
 
-static bool begins_with(const uint8_t *p, const uint8_t *end, const char *text)
-{
-    return hf_has_prefix_str(hf_slice(p, (size_t)(end - p)), text);
-}
-
-static const uint8_t *skip_past(const uint8_t *p, const uint8_t *end, const char *text)
-{
-    p = memmem(p, (size_t)(end - p), text, strlen(text));
-    return p != NULL ? p + strlen(text) : end;
-}
-
-/* Removes white space, comments and empty statements, and then a word, which it returns. */
-static struct hf_slice take_keyword(struct hf_slice *sql)
-{
-    const uint8_t *p = sql->ptr, *end, *word;
-
-    if (sql->len == 0)
-        return *sql;
-    for (end = p + sql->len; p < end;) {
-        if (isspace(*p) || *p == ';')
-            p++;
-        else if (begins_with(p, end, "\xef\xbb\xbf"))
-            p += 3;
-        else if (begins_with(p, end, "--"))
-            p = skip_past(p, end, "\n");
-        else if (begins_with(p, end, "/*"))
-            p = skip_past(p + 2, end, "*/");
-        else
-            break;
-    }
-    for (word = p; p < end && isalpha(*p);)
-        p++;
-    *sql = hf_slice(p, (size_t)(end - p));
-    return hf_slice(word, (size_t)(p - word));
-}
-
 enum kind { KIND_WRITE, KIND_READ, KIND_MAY_READ, KIND_BEGIN, KIND_BEGIN_READ, KIND_END };
 
 static enum kind kind_of(struct hf_slice sql)
@@ -105,17 +70,17 @@ static enum kind kind_of(struct hf_slice sql)
         {"WITH", KIND_MAY_READ},   {"PRAGMA", KIND_MAY_READ}, {"COMMIT", KIND_END},  {"END", KIND_END},
         {"SAVEPOINT", KIND_BEGIN}, {"ROLLBACK", KIND_END},    {"RELEASE", KIND_END},
     };
-    struct hf_slice word = take_keyword(&sql);
+    struct hf_slice word = hf_sql_verb(&sql);
 
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)
         if (hf_slice_is(word, kinds[i].word))
             return kinds[i].kind;
     if (!hf_slice_is(word, "BEGIN"))
         return KIND_WRITE;
-    word = take_keyword(&sql);
+    word = hf_sql_token(&sql);
     if (hf_slice_is(word, "DEFERRED"))
-        word = take_keyword(&sql);
-    return hf_slice_is(word, "TRANSACTION") && hf_slice_is(take_keyword(&sql), "READONLY") ? KIND_BEGIN_READ
+        word = hf_sql_token(&sql);
+    return hf_slice_is(word, "TRANSACTION") && hf_slice_is(hf_sql_token(&sql), "READONLY") ? KIND_BEGIN_READ
                                                                                            : KIND_BEGIN;
 }
 

@@ -157,8 +157,8 @@ static struct hf_slice unquote(struct hf_slice token)
 static struct hf_slice peek(struct hf_slice rest, unsigned skipped)
 {
     for (unsigned i = 0; i < skipped; i++)
-        (void)hf_ddl_token(&rest);
-    return hf_ddl_token(&rest);
+        (void)hf_sql_token(&rest);
+    return hf_sql_token(&rest);
 }
 
 static bool contains(struct hf_slice text, const char *part)
@@ -301,7 +301,7 @@ static void scan(struct scan *s, struct hf_slice sql)
     bool is_alter = is_ddl && strcmp(ddl.verb, "alter") == 0, is_index = is_ddl && strcmp(ddl.kind, "index") == 0;
     bool is_fts5 = false;
 
-    for (s->rest = sql; s->feature_release == 0 && (s->token = hf_ddl_token(&s->rest)).len != 0;) {
+    for (s->rest = sql; s->feature_release == 0 && (s->token = hf_sql_token(&s->rest)).len != 0;) {
         struct call *call = current_call(s);
 
         if (is_symbol(s->token, ';') && s->previous.len != 0 && (!is_trigger || hf_slice_is(peek(s->rest, 0), "end")))

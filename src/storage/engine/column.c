@@ -3,20 +3,12 @@
 
 #include "pipeline/ddl.h"
 
-static bool is_quote(uint8_t c)
+static bool has_open_quote(struct hf_slice token)
 {
-    return c == '\'' || c == '"' || c == '`' || c == '[';
-}
+    uint8_t closing = 0;
 
-static bool is_closed(struct hf_slice token)
-{
-    size_t n = 0;
-
-    if (token.ptr[0] == '[')
-        return token.ptr[token.len - 1] == ']';
-    for (size_t i = 0; i < token.len; i++)
-        n += token.ptr[i] == token.ptr[0];
-    return n % 2 == 0;
+    (void)hf_sql_token_in_line(&token, &closing);
+    return closing != 0;
 }
 
 static void put_lowercase_name(struct hf_slice token, struct hf_buf *out)
@@ -52,13 +44,13 @@ static struct item take_item(struct hf_slice *text)
     struct item item = {.text = hf_slice(text->ptr, 0), .is_complete = true};
     size_t depth = 0;
 
-    while ((item.end = hf_ddl_token(text)).len != 0) {
+    while ((item.end = hf_sql_token(text)).len != 0) {
         uint8_t c = item.end.ptr[0];
 
         if (c == ';' || (depth == 0 && (c == ',' || c == ')')))
             break;
         depth = c == '(' ? depth + 1 : c == ')' ? depth - 1 : depth;
-        item.is_complete = !is_quote(c) || is_closed(item.end);
+        item.is_complete = !has_open_quote(item.end);
         item.has_check |= hf_slice_is(item.end, "check");
         if (item.text.len == 0)
             item.text.ptr = item.end.ptr;
@@ -78,7 +70,7 @@ bool column_take_item(struct hf_slice *list, struct hf_slice *item)
 
 static bool takes_word(struct hf_slice *text, const char *word)
 {
-    return hf_slice_is(hf_ddl_token(text), word);
+    return hf_slice_is(hf_sql_token(text), word);
 }
 
 bool column_parse_change(struct hf_slice sql, struct column_change *out)
@@ -86,32 +78,28 @@ bool column_parse_change(struct hf_slice sql, struct column_change *out)
     struct hf_slice text = sql, token, new_name;
     struct item item;
 
-    do
-        token = hf_ddl_token(&text);
-    while (hf_slice_is(token, ";"));
-    if (!hf_slice_is(token, "alter") || !takes_word(&text, "table"))
+    if (!hf_slice_is(hf_sql_verb(&text), "alter") || !takes_word(&text, "table"))
         return false;
-    *out = (struct column_change){.table = hf_ddl_token(&text)};
-    token = hf_ddl_token(&text);
+    *out = (struct column_change){.table = hf_sql_token(&text)};
+    token = hf_sql_token(&text);
     if (hf_slice_is(token, ".")) {
         out->database = out->table;
-        out->table = hf_ddl_token(&text);
-        token = hf_ddl_token(&text);
+        out->table = hf_sql_token(&text);
+        token = hf_sql_token(&text);
     }
     if (!hf_slice_is(token, "alter") || !takes_word(&text, "column"))
         return false;
-    out->column = hf_ddl_token(&text);
+    out->column = hf_sql_token(&text);
     if (!takes_word(&text, "to"))
         return false;
-    new_name = hf_ddl_token(&text);
+    new_name = hf_sql_token(&text);
     item = take_item(&text);
     out->definition = item.text;
     out->has_check = item.has_check;
     out->rest = text;
     if (memchr(sql.ptr, 0, sql.len - text.len) != NULL)
         out->fault = "the SQL text contains a zero byte";
-    else if (new_name.len == 0 || (is_quote(new_name.ptr[0]) && !is_closed(new_name)) ||
-             !is_same_name(out->column, new_name))
+    else if (new_name.len == 0 || has_open_quote(new_name) || !is_same_name(out->column, new_name))
         out->fault = "the name of the column must be repeated after TO; to rename a column, use RENAME COLUMN";
     else if (!item.is_complete)
         out->fault = "a quote or parenthesis in the definition of the column is not closed";
@@ -126,10 +114,10 @@ bool column_replace(struct hf_slice create, const struct column_change *change, 
     struct hf_slice text = create, token;
 
     do
-        token = hf_ddl_token(&text);
+        token = hf_sql_token(&text);
     while (token.len != 0 && token.ptr[0] != '(');
     while (token.len != 0 && (token.ptr[0] == '(' || token.ptr[0] == ',')) {
-        struct hf_slice name = hf_ddl_token(&text);
+        struct hf_slice name = hf_sql_token(&text);
         size_t name_end = create.len - text.len, end;
         struct item item = take_item(&text);
 
@@ -151,7 +139,7 @@ struct hf_slice column_without_order(struct hf_slice key)
     struct hf_slice rest = key, last = {0};
 
     while (rest.len != 0)
-        last = hf_ddl_token(&rest);
+        last = hf_sql_token(&rest);
     return hf_slice_is(last, "asc") || hf_slice_is(last, "desc") ? hf_slice(key.ptr, (size_t)(last.ptr - key.ptr))
                                                                  : key;
 }
@@ -162,10 +150,10 @@ void column_visit_stored(struct hf_slice create,
     struct hf_slice token;
 
     do
-        token = hf_ddl_token(&create);
+        token = hf_sql_token(&create);
     while (token.len != 0 && token.ptr[0] != '(');
     while (token.len != 0 && (token.ptr[0] == '(' || token.ptr[0] == ',')) {
-        struct hf_slice name = hf_ddl_token(&create);
+        struct hf_slice name = hf_sql_token(&create);
         struct item item = take_item(&create);
 
         token = item.end;

@@ -1,8 +1,8 @@
 /* objects_diff.c: infers from two schemas what the statements between them have done. See objects.h. */
 #include "engine/objects.h"
 
+#include "base/sql_token.h"
 #include "engine/commands.h"
-#include "pipeline/ddl.h"
 #include "pipeline/schema_events.h"
 
 /* Returns the object of this name and kind, or NULL. */
@@ -45,7 +45,7 @@ static bool is_one_statement(const struct object *o)
     struct hf_slice sql = o->sql;
     bool is_in_body = o->kind == OBJECT_TRIGGER, is_after_semicolon = false;
 
-    for (struct hf_slice token; (token = hf_ddl_token(&sql)).len != 0; is_after_semicolon = token.ptr[0] == ';') {
+    for (struct hf_slice token; (token = hf_sql_token(&sql)).len != 0; is_after_semicolon = token.ptr[0] == ';') {
         if (is_after_semicolon && !is_in_body)
             return false;
         if (is_after_semicolon && hf_slice_is(token, "end"))
@@ -62,9 +62,9 @@ static const char *fault_of(const struct object *o)
         return NULL;
     if (has_reserved_name(o))
         return "its name is reserved";
-    if (!hf_slice_is(hf_ddl_token(&sql), "create") || !is_one_statement(o))
+    if (!hf_slice_is(hf_sql_token(&sql), "create") || !is_one_statement(o))
         return "its text is not one CREATE statement";
-    return begins_with(hf_ddl_token(&sql), "temp") ? "it is temporary" : NULL;
+    return begins_with(hf_sql_token(&sql), "temp") ? "it is temporary" : NULL;
 }
 
 const struct object *objects_find_forbidden(const struct objects *before, const struct objects *after,

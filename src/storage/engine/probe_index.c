@@ -1,9 +1,9 @@
 /* probe_index.c: reads the definition of an index by its tokens. SQLite could not create it without the program's
  * functions, and does not report its expressions. See probe.h. */
+#include "base/sql_token.h"
 #include "engine/column.h"
 #include "engine/preempt.h"
 #include "engine/probe.h"
-#include "pipeline/ddl.h"
 
 #define DEPTH_MAX          100u /* of parentheses, and of generated columns that use each other */
 #define INTEGER_DIGITS_MAX 18u
@@ -14,12 +14,12 @@
 static struct hf_slice next(struct hf_slice *text)
 {
     preempt_point();
-    return hf_ddl_token(text);
+    return hf_sql_token(text);
 }
 
 static struct hf_slice peek(struct hf_slice text)
 {
-    return hf_ddl_token(&text);
+    return hf_sql_token(&text);
 }
 
 static struct hf_slice between(const uint8_t *start, const uint8_t *end)

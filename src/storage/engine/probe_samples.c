@@ -1,8 +1,8 @@
 /* probe_samples.c: the values with which an index is probed. They are what applications store, and include those for
  * which versions and builds of SQLite are known to differ. See probe.h. */
+#include "base/sql_token.h"
 #include "engine/preempt.h"
 #include "engine/probe.h"
-#include "pipeline/ddl.h"
 
 #define LITERAL_BYTES_MAX 200u
 #define PATH_BYTES_MAX    400
@@ -99,7 +99,7 @@ static int add_literals(struct probe_samples *s, sqlite3 *db, struct hf_slice te
     int rc = SQLITE_OK;
 
     for (struct hf_slice token;
-         rc == SQLITE_OK && s->n < PROBE_SAMPLES_MAX && (token = hf_ddl_token(&text)).len != 0;) {
+         rc == SQLITE_OK && s->n < PROBE_SAMPLES_MAX && (token = hf_sql_token(&text)).len != 0;) {
         bool is_string = token.ptr[0] == '\'' && token.len > 2 && token.len < LITERAL_BYTES_MAX;
         bool is_path = is_string && token.ptr[1] == '$';
         int len = (int)strlen(path);

@@ -1,10 +1,10 @@
 /* reindex.c: lists, verifies and rebuilds computed indexes with ordinary statements. See indexes.h. */
 #include "base/mem.h"
+#include "base/sql_token.h"
 #include "dialect/complaints.h"
 #include "dialect/missing.h"
 #include "engine/column.h"
 #include "engine/connection.h"
-#include "pipeline/ddl.h"
 
 #include <stdarg.h>
 
@@ -259,7 +259,7 @@ static struct hf_slice text_after(const char *sql, const char *keyword)
 {
     struct hf_slice text = hf_slice_str(sql);
 
-    while (text.len != 0 && !hf_slice_is(hf_ddl_token(&text), keyword))
+    while (text.len != 0 && !hf_slice_is(hf_sql_token(&text), keyword))
         continue;
     return text;
 }
@@ -330,7 +330,7 @@ static int find_differing_row(struct hf_engine *e, const char *table, const char
         key = column_without_order(key);
         hf_buf_printf(&keys, "%.*s\n%c", (int)key.len, (const char *)key.ptr, has_more ? ',' : 0);
     }
-    condition = hf_slice_is(hf_ddl_token(&text), "where") ? (const char *)text.ptr : "1";
+    condition = hf_slice_is(hf_sql_token(&text), "where") ? (const char *)text.ptr : "1";
     if (rc == SQLITE_OK)
         rc = scan_begin(e, table, &s);
     if (rc == SQLITE_OK)

@@ -292,8 +292,8 @@ static void find_checked_table(struct statement *s)
 
     if (s->kind != STATEMENT_PRAGMA)
         return;
-    if (hf_slice_is(hf_ddl_token(&sql), "pragma") && hf_slice_is(hf_ddl_token(&sql), "integrity_check") &&
-        hf_slice_is(hf_ddl_token(&sql), "(") && (sql = hf_ddl_token(&sql)).len != 0) {
+    if (hf_slice_is(hf_sql_token(&sql), "pragma") && hf_slice_is(hf_sql_token(&sql), "integrity_check") &&
+        hf_slice_is(hf_sql_token(&sql), "(") && (sql = hf_sql_token(&sql)).len != 0) {
         hf_ddl_unquote(sql, &s->checked_table);
         hf_buf_put_u8(&s->checked_table, 0);
     }

@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/sql_token.h"
 #include "base/util.h"
 #include "engine/comparisons.h"
 #include "pipeline/pipeline.h"
@@ -14,72 +15,17 @@
 
 /* ---- first words ------------------------------------------------------------------------------------- */
 
-static bool starts_with(const struct hf_reader *r, const char *text)
+/* Whether `word` is among the next three words or quoted names, before any other token. */
+static bool is_followed_by(struct hf_slice sql, const char *word)
 {
-    return hf_has_prefix_str(hf_slice(r->p, hf_reader_left(r)), text);
-}
+    for (int i = 0; i < 3; i++) {
+        struct hf_slice token = hf_sql_token(&sql);
 
-/* Skips spaces, comments and byte order marks, as SQLite's tokenizer does. */
-static void skip_blanks(struct hf_reader *r)
-{
-    while (r->p != r->end) {
-        const uint8_t *end;
-
-        if (*r->p == ' ' || (*r->p >= '\t' && *r->p <= '\r')) {
-            r->p++;
-        } else if (starts_with(r, "--")) {
-            end = memchr(r->p, '\n', hf_reader_left(r));
-            r->p = end != NULL ? end : r->end;
-        } else if (starts_with(r, "/*")) {
-            end = memmem(r->p + 2, hf_reader_left(r) - 2, "*/", 2);
-            r->p = end != NULL ? end + 2 : r->end;
-        } else if (starts_with(r, "\xef\xbb\xbf")) {
-            r->p += 3;
-        } else {
-            return;
-        }
-    }
-}
-
-static struct hf_reader first_statement(struct hf_slice sql)
-{
-    struct hf_reader r = hf_reader(sql);
-
-    for (skip_blanks(&r); r.p != r.end && *r.p == ';'; skip_blanks(&r))
-        r.p++;
-    return r;
-}
-
-static bool is_word_byte(uint8_t c)
-{
-    return ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '$' || c >= 0x80;
-}
-
-/* Returns the next word or quoted name. It is empty at any other token. */
-static struct hf_slice next_word(struct hf_reader *r)
-{
-    const uint8_t *start;
-
-    skip_blanks(r);
-    start = r->p;
-    while (r->p != r->end && is_word_byte(*r->p))
-        r->p++;
-    if (r->p == start) {
-        while (r->p != r->end && (*r->p == '"' || *r->p == '\'' || *r->p == '`' || *r->p == '[')) {
-            const uint8_t *end = memchr(r->p + 1, *r->p == '[' ? ']' : *r->p, hf_reader_left(r) - 1);
-
-            r->p = end != NULL ? end + 1 : r->end;
-        }
-    }
-    return hf_slice(start, (size_t)(r->p - start));
-}
-
-/* Whether one of the next three words is `word`. */
-static bool is_followed_by(struct hf_reader r, const char *word)
-{
-    for (int i = 0; i < 3; i++)
-        if (hf_slice_is(next_word(&r), word))
+        if (hf_slice_is(token, word))
             return true;
+        if (token.len == 1 && !hf_sql_is_word_byte(token.ptr[0]))
+            break;
+    }
     return false;
 }
 
@@ -96,20 +42,18 @@ enum statement_kind statement_kind(struct hf_slice sql)
         {"release", STATEMENT_SAVEPOINT}, {"pragma", STATEMENT_PRAGMA},     {"explain", STATEMENT_PRAGMA},
         {"vacuum", STATEMENT_VACUUM},     {"analyze", STATEMENT_ANALYZE},
     };
-    struct hf_reader r = first_statement(sql);
-    struct hf_slice word;
+    struct hf_slice word = hf_sql_verb(&sql);
 
-    if (r.p == r.end)
+    if (word.len == 0)
         return STATEMENT_NONE;
-    word = next_word(&r);
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
         if (!hf_slice_is(word, kinds[i].word))
             continue;
-        if (kinds[i].kind == STATEMENT_BEGIN && is_followed_by(r, "readonly"))
+        if (kinds[i].kind == STATEMENT_BEGIN && is_followed_by(sql, "readonly"))
             return STATEMENT_BEGIN_READ;
-        if (kinds[i].kind == STATEMENT_ROLLBACK && is_followed_by(r, "to"))
+        if (kinds[i].kind == STATEMENT_ROLLBACK && is_followed_by(sql, "to"))
             return STATEMENT_SAVEPOINT;
-        if (kinds[i].kind == STATEMENT_VACUUM && is_followed_by(r, "into"))
+        if (kinds[i].kind == STATEMENT_VACUUM && is_followed_by(sql, "into"))
             return STATEMENT_VACUUM_INTO;
         return kinds[i].kind;
     }
@@ -118,8 +62,7 @@ enum statement_kind statement_kind(struct hf_slice sql)
 
 bool statement_removes(struct hf_slice sql)
 {
-    struct hf_reader r = first_statement(sql);
-    struct hf_slice word = next_word(&r);
+    struct hf_slice word = hf_sql_verb(&sql);
 
     return hf_slice_is(word, "delete") || hf_slice_is(word, "drop");
 }
@@ -332,8 +275,11 @@ int statement_check_words(struct statement_cache *cache, sqlite3_stmt *stmt, str
     for (int i = 0; rc == SQLITE_OK && hf_sql_arg_next(&r, &name, &value); i += name.len == 0) {
         if (name.len != 0 || (*is_compared != NULL && !(*is_compared)[i]) || !hf_sql_looks_like_number(value.bytes))
             continue;
-        if (*is_compared == NULL)
-            rc = comparisons_find(stmt, (const char *)first_statement(hf_slice_str(sqlite3_sql(stmt))).p, is_compared);
+        if (*is_compared == NULL) {
+            struct hf_slice sql = hf_slice_str(sqlite3_sql(stmt));
+
+            rc = comparisons_find(stmt, (const char *)hf_sql_verb(&sql).ptr, is_compared);
+        }
         if (rc == SQLITE_OK && (*is_compared)[i])
             rc = refuse_word(args, i + 1, *is_compared, error);
     }

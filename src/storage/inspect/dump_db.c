@@ -3,9 +3,9 @@
 #include "inspect/dump_db.h"
 
 #include "base/mem.h"
+#include "base/sql_token.h"
 #include "dialect/dialect.h"
 #include "disk/file.h"
-#include "pipeline/ddl.h"
 
 #include <stdio.h>
 
@@ -134,7 +134,7 @@ static const char *execute_with_infinity(struct hf_dump_db *db, const char *stat
 
     while (rest.len != 0) {
         const uint8_t *start = rest.ptr;
-        struct hf_slice token = hf_ddl_token(&rest);
+        struct hf_slice token = hf_sql_token(&rest);
         bool is_infinity = hf_slice_eq(token, hf_slice_str("Inf"));
 
         hf_buf_put(&sql, start, (size_t)((is_infinity ? token.ptr : rest.ptr) - start));
@@ -157,11 +157,11 @@ static const char *reload_schema(struct hf_dump_db *db)
 
 const char *hf_dump_db_run(struct hf_dump_db *db, const char *statement)
 {
-    struct hf_slice rest = hf_slice_str(statement), verb = hf_ddl_token(&rest);
+    struct hf_slice rest = hf_slice_str(statement), verb = hf_sql_token(&rest);
     bool is_insert = hf_slice_is(verb, "insert");
     const char *error = db->status == SQLITE_OK ? set_batching(db, is_insert) : NULL;
 
-    if (error || (hf_slice_is(verb, "vacuum") && hf_ddl_token(&rest).len <= 1 && hf_ddl_token(&rest).len == 0))
+    if (error || (hf_slice_is(verb, "vacuum") && hf_sql_token(&rest).len <= 1 && hf_sql_token(&rest).len == 0))
         return error;
     db->is_stale = false;
     error = execute(db, statement);

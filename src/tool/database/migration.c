@@ -38,6 +38,18 @@ struct script {
     bool is_forward; /* it has the comment that begins the forward part */
 };
 
+/* Skips control characters, such as the end of a DOS file. They are illegal in SQL, but recorded checksums omit a BEGIN
+ * or PRAGMA foreign_keys that has them. */
+static struct hf_slice next_token(struct hf_slice *sql)
+{
+    struct hf_slice token;
+
+    do
+        token = hf_sql_token(sql);
+    while (token.len != 0 && token.ptr[0] < ' ');
+    return token;
+}
+
 static bool is_word(struct hf_slice token, const char *word)
 {
     struct hf_buf plain = {0};
@@ -56,15 +68,15 @@ static bool sets_foreign_keys(struct hf_slice sql, struct hf_slice *value)
 {
     struct hf_slice name, next;
 
-    if (!hf_slice_is(hf_ddl_token(&sql), "pragma"))
+    if (!hf_slice_is(next_token(&sql), "pragma"))
         return false;
-    name = hf_ddl_token(&sql);
-    next = hf_ddl_token(&sql);
+    name = next_token(&sql);
+    next = next_token(&sql);
     if (hf_slice_is(next, ".")) {
-        name = hf_ddl_token(&sql);
-        next = hf_ddl_token(&sql);
+        name = next_token(&sql);
+        next = next_token(&sql);
     }
-    *value = hf_ddl_token(&sql);
+    *value = next_token(&sql);
     return is_word(name, "foreign_keys") && (hf_slice_is(next, "=") || hf_slice_is(next, "("));
 }
 
@@ -73,7 +85,7 @@ enum effect { NO_EFFECT, CREATES_TRIGGER, DROPS_TRIGGER, DROPS_TABLE, RENAMES_TA
 /* A view counts as a table. */
 static enum effect effect_on_triggers(struct hf_slice sql, struct hf_ddl *ddl)
 {
-    struct hf_slice rest = sql, first = hf_ddl_token(&rest);
+    struct hf_slice rest = sql, first = next_token(&rest);
 
     if (hf_slice_is(first, "savepoint") || hf_slice_is(first, "release") || hf_slice_is(first, "rollback"))
         return USES_SAVEPOINT;
@@ -87,7 +99,7 @@ static enum effect effect_on_triggers(struct hf_slice sql, struct hf_ddl *ddl)
 /* A statement that begins with WITH may do so. */
 static bool changes_rows(struct hf_slice sql)
 {
-    struct hf_slice first = hf_ddl_token(&sql);
+    struct hf_slice first = next_token(&sql);
 
     return hf_slice_is(first, "insert") || hf_slice_is(first, "replace") || hf_slice_is(first, "update") ||
            hf_slice_is(first, "delete") || hf_slice_is(first, "with");
@@ -104,12 +116,12 @@ static const char *take_statement(struct script *s, const struct hf_split *split
         sql.len--;
     if (split->kind == HF_STATEMENT_ROLLBACK)
         return "a migration cannot contain ROLLBACK";
-    if (split->kind == HF_STATEMENT_COMMIT || hf_slice_is(hf_ddl_token(&rest), "begin")) {
+    if (split->kind == HF_STATEMENT_COMMIT || hf_slice_is(next_token(&rest), "begin")) {
         s->is_in_transaction = split->kind != HF_STATEMENT_COMMIT;
         return NULL;
     }
     rest = sql;
-    if (hf_slice_is(hf_ddl_token(&rest), "vacuum"))
+    if (hf_slice_is(next_token(&rest), "vacuum"))
         return "a migration is one transaction, so it cannot contain VACUUM; holdfast compact vacuums all databases";
     if (sets_foreign_keys(sql, &value)) {
         s->disables_foreign_keys |=

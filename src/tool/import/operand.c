@@ -3,12 +3,12 @@
 
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/sql_token.h"
 #include "base/utf8.h"
 #include "data/backup_set.h"
 #include "import/files.h"
 #include "import/table.h"
 #include "inspect/sqlite_file.h"
-#include "pipeline/ddl.h"
 #include "replay/moment.h"
 
 #include <inttypes.h>
@@ -52,8 +52,8 @@ static bool begins_like_sql(struct hf_slice bytes)
         if (bytes.ptr[i] != 0 && bytes.ptr[i] < 0xfe)
             head[n++] = bytes.ptr[i] == '\r' ? '\n' : bytes.ptr[i];
     rest = hf_slice(head, n);
-    first = hf_ddl_token(&rest);
-    second = hf_ddl_token(&rest);
+    first = hf_sql_token(&rest);
+    second = hf_sql_token(&rest);
     for (size_t i = 0; i < sizeof starts / sizeof starts[0]; i++)
         if (hf_slice_is(first, starts[i][0]) && (starts[i][1] ? hf_slice_is(second, starts[i][1]) : second.len > 1))
             return true;

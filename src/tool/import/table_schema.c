@@ -17,9 +17,9 @@ struct hf_slice table_token_after(const char *sql, const char *word)
 {
     struct hf_slice rest = hf_slice_str(sql), token;
 
-    while ((token = hf_ddl_token(&rest)).len != 0 && !hf_slice_is(token, word))
+    while ((token = hf_sql_token(&rest)).len != 0 && !hf_slice_is(token, word))
         continue;
-    return hf_ddl_token(&rest);
+    return hf_sql_token(&rest);
 }
 
 static bool uses_module(const char *sql, const char *module)
@@ -42,10 +42,10 @@ bool table_content_option(const char *sql, struct hf_buf *out)
 
     if (!uses_module(sql, "fts5"))
         return false;
-    for (struct hf_slice token; (token = hf_ddl_token(&rest)).len != 0; previous = token) {
+    for (struct hf_slice token; (token = hf_sql_token(&rest)).len != 0; previous = token) {
         if (!hf_slice_is(token, "=") || !hf_slice_is(previous, "content"))
             continue;
-        token = hf_ddl_token(&rest);
+        token = hf_sql_token(&rest);
         if (!hf_slice_is(token, ",") && !hf_slice_is(token, ")"))
             hf_ddl_unquote(token, out);
         return true;

@@ -117,7 +117,7 @@ static bool take_word(struct hf_slice *list, uint8_t quote, struct hf_buf *out)
 {
     unsigned depth = 0;
 
-    for (struct hf_slice token; (token = hf_ddl_token(list)).len != 0;) {
+    for (struct hf_slice token; (token = hf_sql_token(list)).len != 0;) {
         uint8_t first = token.ptr[0];
 
         if (depth == 0 && (first == ',' || first == ')' || first == ']'))
@@ -154,8 +154,8 @@ static void examine_insert(struct exam *x, struct hf_slice *sql)
 {
     bool has_list = false;
 
-    for (struct hf_slice token; (token = hf_ddl_token(sql)).len != 0 && token.ptr[0] != ';';) {
-        if (hf_slice_is(token, "json_array") && hf_slice_is(hf_ddl_token(sql), "(")) {
+    for (struct hf_slice token; (token = hf_sql_token(sql)).len != 0 && token.ptr[0] != ';';) {
+        if (hf_slice_is(token, "json_array") && hf_slice_is(hf_sql_token(sql), "(")) {
             examine_list(x, sql, '\'');
             has_list = true;
         } else if (token.len > 4 && token.ptr[0] == '\'' && token.ptr[1] == '[' && token.ptr[token.len - 2] == ']') {
@@ -173,8 +173,8 @@ static void examine_trigger(struct exam *x, struct hf_slice sql)
 {
     struct hf_buf table = {0};
 
-    for (struct hf_slice token; (token = hf_ddl_token(&sql)).len != 0;) {
-        if (!hf_slice_is(token, "into") || (token = hf_ddl_token(&sql)).len == 0)
+    for (struct hf_slice token; (token = hf_sql_token(&sql)).len != 0;) {
+        if (!hf_slice_is(token, "into") || (token = hf_sql_token(&sql)).len == 0)
             continue;
         table.len = 0;
         hf_ddl_unquote(token, &table);

@@ -1,10 +1,7 @@
 /* split.c: see split.h. */
 #include "shell/split.h"
 
-static bool is_word_byte(uint8_t c)
-{
-    return ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '$' || c >= 0x80;
-}
+#include "base/sql_token.h"
 
 static enum hf_statement_kind kind_of(struct hf_slice word)
 {
@@ -26,7 +23,7 @@ static enum hf_statement_kind kind_of(struct hf_slice word)
     return HF_STATEMENT_OTHER;
 }
 
-/* Takes any token but white space and comments. Returns true if it ends a statement. */
+/* Returns true if the token ends a statement. */
 static bool take_token(struct hf_split *s, struct hf_slice token)
 {
     if (token.ptr[0] == ';') {
@@ -65,51 +62,19 @@ static bool take_token(struct hf_split *s, struct hf_slice token)
     return false;
 }
 
-/* Returns the position after the open quote or comment, or `end`. A doubled quote closes one and opens the next. */
-static const uint8_t *skip_enclosed(struct hf_split *s, const uint8_t *at, const uint8_t *end)
-{
-    size_t n = s->closing == '/' ? 2 : 1;
-    const uint8_t *found =
-        n == 2 ? memmem(at, (size_t)(end - at), "*/", 2) : memchr(at, s->closing, (size_t)(end - at));
-
-    if (!found)
-        return end;
-    s->closing = 0;
-    return found + n;
-}
-
 bool hf_split_next(struct hf_split *s, struct hf_slice *line)
 {
-    const uint8_t *at = line->ptr, *end = at + line->len, *first = at;
+    const uint8_t *first = line->ptr;
     bool is_complete = false;
 
-    while (at < end && !is_complete) {
-        const uint8_t *token = at;
-        uint8_t c = *at, next = at + 1 < end ? at[1] : 0;
+    while (line->len != 0 && !is_complete) {
+        struct hf_slice token = hf_sql_token_in_line(line, &s->closing);
 
-        if (s->closing) {
-            at = skip_enclosed(s, at, end);
-        } else if (c == '-' && next == '-') {
-            at = end;
-        } else if (c == '/' && next == '*') {
-            s->closing = '/';
-            at += 2;
-        } else if (c == ' ' || (c >= '\t' && c <= '\r')) {
-            at++;
-        } else if (c == 0xef && next == 0xbb && at + 2 < end && at[2] == 0xbf) {
-            at += 3; /* the byte order mark of a concatenated file */
-        } else {
-            do
-                at++;
-            while (at < end && is_word_byte(c) && is_word_byte(*at));
-            s->closing = c == '[' ? ']' : c == '\'' || c == '"' || c == '`' ? c : 0;
-            is_complete = take_token(s, hf_slice(token, (size_t)(at - token)));
-        }
         if (s->state == SPLIT_START)
-            first = at;
+            first = hf_has_prefix_str(token, ";") ? line->ptr : token.ptr;
+        is_complete = token.len != 0 && take_token(s, token);
     }
-    hf_buf_put(&s->sql, first, (size_t)(at - first));
-    *line = hf_slice(at, (size_t)(end - at));
+    hf_buf_put(&s->sql, first, (size_t)(line->ptr - first));
     return is_complete;
 }
 

@@ -1,4 +1,5 @@
-/* test_split.c: the statements that the SQL shell finds in its input. */
+/* test_split.c: the lexer of SQL, and the statements that the shell finds in its input. */
+#include "base/sql_token.h"
 #include "base/util.h"
 #include "shell/split.h"
 
@@ -102,6 +103,33 @@ START_TEST(test_random_input_is_complete_when_sqlite_says_so)
 }
 END_TEST
 
+START_TEST(test_random_text_has_a_token_when_sqlite_finds_one)
+{
+    static const char *const pieces[] = {" ",    "\t",           "\n",       "\f", "\r", "\x01",
+                                         "\x1a", "\xef\xbb\xbf", "\xef\xbb", "/*", "*/", "--",
+                                         "-",    "/**/",         "/",        "*",  ";",  "'"};
+    struct hf_prng random;
+    struct hf_buf text = {0};
+    sqlite3 *db;
+
+    ck_assert_int_eq(sqlite3_open(":memory:", &db), SQLITE_OK);
+    hf_prng_seed(&random, 2);
+    for (int i = 0; i < 20000; i++) {
+        struct hf_slice rest;
+
+        text.len = 0;
+        for (uint64_t n = hf_prng_below(&random, 8); n > 0; n--)
+            hf_buf_printf(&text, "%s", pieces[hf_prng_below(&random, sizeof pieces / sizeof pieces[0])]);
+        hf_buf_printf(&text, " ");
+        rest = hf_buf_slice(&text);
+        if ((hf_sql_verb(&rest).len == 0) != (sqlite3_exec(db, (const char *)text.data, NULL, NULL, NULL) == SQLITE_OK))
+            ck_abort_msg("%s", text.data);
+    }
+    sqlite3_close(db);
+    hf_buf_free(&text);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("split");
@@ -111,6 +139,7 @@ int main(void)
 
     tcase_add_loop_test(tcase, test_statements_and_their_kinds, 0, sizeof cases / sizeof cases[0]);
     tcase_add_test(tcase, test_random_input_is_complete_when_sqlite_says_so);
+    tcase_add_test(tcase, test_random_text_has_a_token_when_sqlite_finds_one);
     suite_add_tcase(suite, tcase);
     srunner_run_all(runner, CK_NORMAL);
     n_failed = srunner_ntests_failed(runner);
