@@ -123,7 +123,7 @@ LAYERS = {
     },
     "extension": {
         "reach": "",
-        "extension": "dialect pipeline reach",
+        "extension": "dialect engine pipeline reach",
     },
     "tool": {
         "tool": "acl command config dialect entry local reach resp store tls uv",
@@ -169,7 +169,7 @@ PUBLIC = {
              "realms redo rewrite runs sample scatter settings size subscribers usage users verify watch realm_changes",
     "records": "owner remote tiered",
     "dialect": "complaints computed dialect missing",
-    "engine": "btree erasure patch schema",
+    "engine": "btree commands_table erasure patch schema",
     "inspect": "blocks dump_db extract pages_db scrub sqlite_file show",
 
     "command": "args budget carrier client common_head doc events feed floors follow hidden limit local_ops "
@@ -233,7 +233,7 @@ LIBRARIES = {
     "lua-cjson.h": "script",
     "lua-bitop.h": "script",
     "sqlite3.h": "storage/ extension",
-    "sqlite3ext.h": "extension",
+    "sqlite3ext.h": "engine extension",
     "pcre2.h": "dialect",
     "xxhash.h": "base",
     "isa-l/crc.h": "base",

@@ -39,7 +39,7 @@ sources = files(
   'uri.c',
   'wire.c',
 )
-sources += reach_files + base_plain_files
+sources += reach_files + base_plain_files + engine_plain_files
 extension_options = {
   'include_directories': inc,
   'implicit_include_directories': false,

@@ -3,12 +3,11 @@
 #ifndef HF_ENGINE_COMMANDS_H
 #define HF_ENGINE_COMMANDS_H
 
-#include "base/sql_commands.h"
+#include "engine/commands_table.h"
 #include "engine/engine.h"
 
 #define COMMANDS_EVENT_BYTES_MAX (8u << 20) /* of one change */
 
-struct sqlite3;
 struct commands;
 
 /* The caller's `command` checks and encodes rows. The caller must remain valid while statements run. */

@@ -1,4 +1,6 @@
-engine_lib = static_library('hf_engine', files(
+# The SQLite extension also contains these.
+engine_plain_files = files('commands_table.c')
+engine_lib = static_library('hf_engine', engine_plain_files, files(
     'alter.c', 'btree.c', 'budget.c', 'column.c', 'commands.c', 'comparisons.c',
     'engine.c', 'erasure.c', 'foreign_keys.c', 'format.c',
     'functions.c', 'guard.c', 'guard_catalog.c', 'indexes.c', 'memory.c',
