@@ -169,7 +169,7 @@ PUBLIC = {
              "realms redo rewrite runs sample scatter settings size subscribers usage users verify watch realm_changes",
     "records": "owner remote tiered",
     "dialect": "complaints computed dialect missing",
-    "engine": "btree commands_table erasure patch schema",
+    "engine": "btree commands_table erasure format patch schema",
     "inspect": "blocks dump_db extract pages_db scrub sqlite_file show",
 
     "command": "args budget carrier client common_head doc events feed floors follow hidden limit local_ops "

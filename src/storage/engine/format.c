@@ -1,4 +1,5 @@
-/* format.c: parses the pages of SQLite's B-trees. See format.h. */
+/* format.c: parses the pages of SQLite's B-trees. See format.h. The SQLite extension contains this file, so it cannot
+ * abort. */
 #include "engine/format.h"
 
 #include <string.h>
@@ -163,7 +164,7 @@ static struct hf_slice read_text(struct hf_reader *types, struct hf_reader *valu
     return text;
 }
 
-bool schema_record_parse(struct hf_slice payload, struct schema_record *out)
+bool hf_schema_record_parse(struct hf_slice payload, struct schema_record *out)
 {
     struct hf_reader start = hf_reader(payload), values = start;
     struct hf_reader types = hf_reader(hf_read_bytes(&values, (size_t)read_varint(&start)));
@@ -179,4 +180,45 @@ bool schema_record_parse(struct hf_slice payload, struct schema_record *out)
     out->root = (uint32_t)root;
     out->sql = read_text(&types, &values);
     return !types.failed && !values.failed && (type <= INTEGER_MAX || type == ZERO) && root <= UINT32_MAX;
+}
+
+static bool walk_row(struct schema_walk *w, const uint8_t *leaf, const struct btree_cell *cell)
+{
+    uint32_t number = load_number(leaf + cell->overflow_at);
+    uint8_t head[8 + 4], page[HF_PAGE_BYTES];
+
+    if (w->n_rows++ != 0 && (int64_t)cell->rowid <= w->last_rowid)
+        return false;
+    w->last_rowid = (int64_t)cell->rowid;
+    hf_store_u64(head, cell->rowid);
+    hf_store_u32(head + 8, (uint32_t)cell->local_bytes + cell->overflow_bytes);
+    if (!w->keep(w->data, head, sizeof head) || !w->keep(w->data, leaf + cell->payload_at, cell->local_bytes))
+        return false;
+    for (uint32_t left = cell->overflow_bytes, n; left != 0; left -= n, number = load_number(page)) {
+        n = left < OVERFLOW_BYTES ? left : OVERFLOW_BYTES;
+        if (!w->read(w->data, number, page) || !w->keep(w->data, page + 4, n))
+            return false;
+    }
+    return true;
+}
+
+static bool walk_tree(struct schema_walk *w, uint32_t number, unsigned depth)
+{
+    uint8_t page[HF_PAGE_BYTES];
+    struct btree_page p;
+    struct btree_cell cell;
+
+    if (depth == BTREE_DEPTH_MAX || !w->read(w->data, number, page) || !btree_open(&p, number, page) || !p.is_table)
+        return false;
+    for (uint32_t i = 0; i < p.n_cells; i++)
+        if (!btree_cell(&p, i, &cell) ||
+            !(cell.child_at != 0 ? walk_tree(w, load_number(page + cell.child_at), depth + 1)
+                                 : walk_row(w, page, &cell)))
+            return false;
+    return p.last_child_at == 0 || walk_tree(w, load_number(page + p.last_child_at), depth + 1);
+}
+
+bool hf_schema_walk(struct schema_walk *w)
+{
+    return walk_tree(w, 1, 0);
 }

@@ -1,5 +1,5 @@
-/* format.h: the parts of SQLite's file format that the engine reads and writes itself. A page has HF_PAGE_BYTES here,
- * and may have any content. */
+/* format.h: the parts of SQLite's file format that the engine and the SQLite extension read and write themselves. A
+ * page has HF_PAGE_BYTES here, and may have any content. */
 #ifndef HF_ENGINE_FORMAT_H
 #define HF_ENGINE_FORMAT_H
 
@@ -64,6 +64,15 @@ struct schema_record {
     uint32_t root;
 };
 
+/* A callback returns false to end the walk. */
+struct schema_walk {
+    bool (*read)(void *data, uint32_t number, uint8_t *out); /* must refuse invalid numbers, and end cycles */
+    bool (*keep)(void *data, const void *bytes, size_t n);   /* receives (u64 rowid, bytes payload)* in parts */
+    void *data;
+    size_t n_rows; /* so far */
+    int64_t last_rowid;
+};
+
 /* Returns NULL if page 1 describes the only format that the engine supports, or else a message. */
 const char *header_fault(const uint8_t *header);
 
@@ -73,6 +82,8 @@ bool btree_cell(const struct btree_page *p, uint32_t i, struct btree_cell *out);
 /* Copies the page, with zeros in place of its unused bytes. */
 bool btree_copy_used(const struct btree_page *p, uint8_t *out);
 bool btree_schema_row(const struct btree_page *p, const struct btree_cell *cell, struct schema_row *out);
-bool schema_record_parse(struct hf_slice payload, struct schema_record *out);
+bool hf_schema_record_parse(struct hf_slice payload, struct schema_record *out);
+/* Reads all rows of sqlite_schema. */
+bool hf_schema_walk(struct schema_walk *w);
 
 #endif

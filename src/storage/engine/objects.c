@@ -16,7 +16,6 @@ struct walk {
     struct hf_buf *numbers; /* may be NULL */
     struct hf_buf *rows;    /* (u64 rowid, bytes payload)*; may be NULL */
     size_t n_rows;
-    int64_t last_rowid;
     int err; /* the first */
 };
 
@@ -30,8 +29,9 @@ static bool expect(struct walk *w, bool is_well_formed)
     return w->err == 0;
 }
 
-static bool visit(struct walk *w, uint32_t number, uint8_t *out)
+static bool visit(void *data, uint32_t number, uint8_t *out)
 {
+    struct walk *w = data;
     const uint8_t *page = out;
 
     if (!expect(w, number != 0 && number <= w->n_pages && !page_set_has(&w->visited, number)))
@@ -45,58 +45,24 @@ static bool visit(struct walk *w, uint32_t number, uint8_t *out)
     return w->err == 0;
 }
 
-static void keep(struct walk *w, const uint8_t *bytes, size_t n)
+static bool keep(void *data, const void *bytes, size_t n)
 {
+    struct walk *w = data;
+
     if (w->rows != NULL && w->rows->len + n > OBJECTS_BYTES_MAX)
         w->err = HF_E_LIMIT;
     else if (w->rows != NULL)
         hf_buf_put(w->rows, bytes, n);
-}
-
-static void walk_row(struct walk *w, const struct btree_page *p, const struct btree_cell *cell)
-{
-    uint32_t left = cell->overflow_bytes, number = load_number(p->bytes + cell->overflow_at);
-    uint8_t page[HF_PAGE_BYTES];
-
-    if (w->rows != NULL) {
-        hf_buf_put_u64(w->rows, cell->rowid);
-        hf_buf_put_u32(w->rows, (uint32_t)cell->local_bytes + left);
-    }
-    (void)expect(w, w->n_rows++ == 0 || (int64_t)cell->rowid > w->last_rowid);
-    w->last_rowid = (int64_t)cell->rowid;
-    keep(w, p->bytes + cell->payload_at, cell->local_bytes);
-    for (; left != 0 && visit(w, number, page); number = load_number(page)) {
-        uint32_t n = left < OVERFLOW_BYTES ? left : OVERFLOW_BYTES;
-
-        keep(w, page + 4, n);
-        left -= n;
-    }
-}
-
-static void walk_tree(struct walk *w, uint32_t number, unsigned depth)
-{
-    uint8_t page[HF_PAGE_BYTES];
-    struct btree_page p = {0};
-    struct btree_cell cell = {0};
-
-    if (!expect(w, depth < BTREE_DEPTH_MAX) || !visit(w, number, page) ||
-        !expect(w, btree_open(&p, number, page) && p.is_table))
-        return;
-    for (uint32_t i = 0; i < p.n_cells && expect(w, btree_cell(&p, i, &cell)); i++) {
-        if (cell.child_at != 0)
-            walk_tree(w, load_number(page + cell.child_at), depth + 1);
-        else
-            walk_row(w, &p, &cell);
-    }
-    if (p.last_child_at != 0)
-        walk_tree(w, load_number(page + p.last_child_at), depth + 1);
+    return w->err == 0;
 }
 
 static void walk_schema(struct walk *w)
 {
+    struct schema_walk walk = {.read = visit, .keep = keep, .data = w};
+
     w->n_pages = w->is_base ? overlay_taken_state(w->o).n_pages : overlay_size(w->o);
-    if (w->n_pages != 0)
-        walk_tree(w, 1, 0);
+    (void)expect(w, w->n_pages == 0 || hf_schema_walk(&walk));
+    w->n_rows = walk.n_rows;
     hf_buf_free(&w->visited);
 }
 
@@ -126,7 +92,7 @@ static bool parse_row(struct hf_reader *rows, struct object *out)
     struct schema_record record;
     uint64_t rowid = hf_read_u64(rows);
 
-    if (!schema_record_parse(hf_read_slice(rows), &record))
+    if (!hf_schema_record_parse(hf_read_slice(rows), &record))
         return false;
     for (unsigned i = 0; i <= OBJECT_TRIGGER; i++) {
         if (hf_slice_eq(record.type, hf_slice_str(kinds[i]))) {
