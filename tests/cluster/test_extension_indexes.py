@@ -87,7 +87,7 @@ def test_only_a_differing_index_is_refused_and_it_can_be_dropped():
         assert "e_text" in refusal(db, FIND)
         db.script(f"SAVEPOINT s; DROP INDEX e_text; ROLLBACK TO s; INSERT INTO e VALUES ({ODD}, 3)")
         assert "e_text" in refusal(db, "COMMIT")
-        db.script("/* a migration */ DROP INDEX e_text; INSERT INTO e VALUES (1, 4)")
+        db.script("\ufeff/* a migration */\fDROP INDEX e_text; INSERT INTO e VALUES (1, 4)")
 
         sql(node, "CREATE INDEX again ON e(note) WHERE length(x) = 3")
         assert db.value("SELECT max(note) FROM e") == 4
