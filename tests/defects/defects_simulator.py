@@ -41,6 +41,11 @@ defect("remote-segment-not-found", "", "a fetch does not find a segment that onl
         "    } else if (!run->is_found || $remote-segment-not-found) {"),
        case="schedules test_a_reader_of_single_records_fetches_each_block_once")
 
+defect("trimmed-fetch-is-not-repeated", "", "a fetch that races a trim reports its dropped segment as unreadable",
+       ("src/shard/broker/fill.c", "    if (job->missing_segment != 0 && ",
+        "    if (!$trimmed-fetch-is-not-repeated && job->missing_segment != 0 && "),
+       case="schedules test_a_fetch_that_races_a_trim_is_out_of_range")
+
 NO_UNKNOWN = "schedules test_workloads_receive_no_unknown_without_a_cause"
 
 defect("resolving-is-off", "", "outcomes: a node reports UNKNOWN for every write whose reply it has lost",

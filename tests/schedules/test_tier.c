@@ -367,6 +367,65 @@ START_TEST(test_a_late_block_is_kept_for_the_next_attempt)
 }
 END_TEST
 
+/* The state has returned the blocks of a fetch, which are then trimmed before the node reads them. A hold keeps their
+ * files. Without a file, the trim precedes the search for the object, or the object is deleted before it is read. */
+START_TEST(test_a_fetch_that_races_a_trim_is_out_of_range)
+{
+    enum { NO_TIER, LOCAL, BEFORE_SEARCH, BEFORE_GET, MOMENTS } moment = _i % MOMENTS;
+    bool is_at_leader = _i / MOMENTS % 2 != 0, is_kafka = _i / MOMENTS / 2 != 0, is_remote = moment >= BEFORE_SEARCH;
+    const char *executor = moment == BEFORE_GET ? "hf-tier-get" : "hf-fetch";
+    struct sim *s = moment == NO_TIER ? topics_of(3, 2404) : begin(2404, is_remote ? AT_ONCE : "");
+    struct node *n = is_at_leader ? story_leader_now(s) : story_other(s, story_leader_now(s), NULL);
+    static struct topics_answer a;
+    const char *expected;
+
+    if (moment == NO_TIER)
+        ck_assert_str_eq(topics_ask(s, 0, "HF.TOPIC CREATE t SET segment.bytes 2000"), "OK");
+    topics_fill(s, "t", 0, RECORDS);
+    RUN_UNTIL(s, is_remote ? count_segments(s, "remote") == 3 && count_files(n) == 0 : count_files(n) == 3);
+    story_connect(s, 1, n);
+    hf_sim_node_ration(n->fake, executor, 0);
+    topics_send(s, 1, &a, is_kafka ? "_fetch 0 2000 1 1000 t 0 0 1000" : "HF.FETCH t 0 0 COUNT 1");
+    story_run(s, 50);
+    ck_assert_str_eq(topics_ask(s, 0, "HF.TOPIC TRIM t 0 20"), "20");
+    story_until(s, 10, count_objects() <= 1);
+    story_run(s, moment == BEFORE_GET ? 50 : 3000); /* a commit of the store makes the files due */
+    ck_assert_msg(!a.is_done, "%.200s", a.text);
+    hf_sim_node_ration(n->fake, executor, UINT64_MAX);
+    if (is_remote)
+        expected = is_kafka ? "[[1 20 " : "OUTOFRANGE partition 0 begins at offset 20 ";
+    else
+        expected = is_kafka ? "[[0 0 " : "[[0 1 [[0 ";
+    ck_assert_msg(strstr(topics_await(s, &a, 1000), expected) == a.text, "%.200s", a.text);
+    story_end(s);
+}
+END_TEST
+
+/* The state changes during every attempt, but continues to refer to the segment. */
+START_TEST(test_a_fetch_of_a_lost_object_is_repeated_once)
+{
+    struct sim *s = begin(2405, "SET segment.bytes 1000000");
+    struct node *n = story_leader_now(s);
+    static struct topics_answer a;
+
+    (void)fill_long_segment(s);
+    objects[0].exists = false;
+    story_connect(s, 1, n);
+    hf_sim_node_ration(n->fake, "hf-fetch", 0);
+    topics_send(s, 1, &a, "HF.FETCH t 0 0 COUNT 1");
+    for (unsigned job = 0; job < 4; job++) { /* an attempt reads the files, and then builds the reply */
+        story_run(s, 50);
+        ck_assert_msg(!a.is_done, "%.200s", a.text);
+        ck_assert_str_eq(story_ask(s, 0, "SET k v"), "OK");
+        hf_sim_node_ration(n->fake, "hf-fetch", 1);
+    }
+    ck_assert_msg(strstr(topics_await(s, &a, 1000), "TRYAGAIN") == a.text, "%.200s", a.text);
+    hf_sim_node_ration(n->fake, "hf-fetch", UINT64_MAX);
+    objects[0].exists = true;
+    story_end(s);
+}
+END_TEST
+
 TCase *tier_cases(void)
 {
     TCase *tc = tcase_create("tier");
@@ -382,5 +441,7 @@ TCase *tier_cases(void)
     tcase_add_test(tc, test_a_reader_of_single_records_fetches_each_block_once);
     tcase_add_test(tc, test_the_cache_is_limited);
     tcase_add_test(tc, test_a_late_block_is_kept_for_the_next_attempt);
+    tcase_add_loop_test(tc, test_a_fetch_that_races_a_trim_is_out_of_range, 0, 16);
+    tcase_add_test(tc, test_a_fetch_of_a_lost_object_is_repeated_once);
     return tc;
 }

@@ -274,8 +274,7 @@ static void on_fetched(struct sim *s, struct request *r, enum answer answer, str
 {
     bool is_linearizable = r->req.level == HF_READ_LINEARIZABLE;
     bool is_trimmed = r->args[1] < s->topic.partitions[r->args[0]].trimmed;
-    /* A trim may drop a segment before the fetch has looked up its object in the tier. */
-    bool may_be_damaged = hf_sim_may_lack_blocks(s, r) || (s->tier.disk && is_trimmed);
+    bool may_be_damaged = hf_sim_may_lack_blocks(s, r);
     uint64_t next;
 
     if (answer != ANSWER_GIVEN || (hf_sim_is_error(reply, "OUTOFRANGE") && (is_trimmed || !is_linearizable)) ||

@@ -3,7 +3,11 @@
  * without blocks is completed on the loop; all other work runs on the thread that reads the blocks.
  *
  * The tier must not delay other records, or later requests of the connection. The first attempt therefore waits for it
- * only briefly, and not at all if it has stalled. If that yields nothing, a second attempt waits longer. */
+ * only briefly, and not at all if it has stalled. If that yields nothing, a second attempt waits longer.
+ *
+ * A trim, retention or compaction may drop a segment after the state has returned its blocks. A hold keeps its file,
+ * but nothing keeps it in the tier. So a missing block makes the whole read run again: the state then reports that the
+ * offset is out of range, or returns other blocks. The block is an error only if the state still refers to it. */
 #include "base/mem.h"
 #include "base/util.h"
 #include "batch/portable.h"
@@ -29,8 +33,9 @@ struct job {
     struct hf_records_read read;
     struct hf_records_hold hold;
     struct hf_remote_wait wait;
-    bool is_second;          /* attempt */
-    bool is_late, has_error; /* some partition has stopped at such a block */
+    uint64_t missing_segment; /* of the first block that is missing; 0 = none */
+    bool is_second;           /* attempt */
+    bool is_late, has_error;  /* some partition has stopped at such a block */
 };
 
 /* ---- any thread ---------------------------------------------------------------------------------- */
@@ -139,6 +144,15 @@ static struct hf_records *records_of(const struct job *job)
     return hf_state_records(job->filler->broker->parts.state);
 }
 
+static void free_job(struct job *job)
+{
+    hf_reply_free(&job->filling.out);
+    hf_reply_free(&job->filling.failure);
+    hf_buf_free(&job->filling.scratch);
+    hf_buf_free(&job->blocks);
+    hf_free(job);
+}
+
 /* Replaces the reply of the request, and frees the job. */
 static void end(struct job *job)
 {
@@ -151,10 +165,8 @@ static void end(struct job *job)
     }
     hf_reply_free(&job->req->reply);
     job->req->reply = f->out;
-    hf_reply_free(&f->failure);
-    hf_buf_free(&f->scratch);
-    hf_buf_free(&job->blocks);
-    hf_free(job);
+    f->out = (struct hf_reply){0};
+    free_job(job);
 }
 
 static void set_stopping(struct hf_dispatch_req *req)
@@ -209,6 +221,9 @@ static void on_read(struct hf_records_read *read)
     struct hf_broker *b = job->filler->broker;
 
     hf_buf_free(&read->bytes);
+    for (uint32_t i = 0; i < read->n && job->missing_segment == 0; i++)
+        if (read->errors[i] == HF_E_NOENT || read->errors[i] == HF_E_CORRUPT) /* a deletion first shortens the file */
+            job->missing_segment = read->blocks[i].segment;
     if (job->n_left > 0 && !job->filling.has_failed && !b->is_stopped) {
         plan_step(job);
         start_step(job);
@@ -222,6 +237,10 @@ static void on_read(struct hf_records_read *read)
         return;
     }
     hf_records_release(records_of(job), &job->hold);
+    if (job->missing_segment != 0 && !b->is_stopped && hf_hook_repeat(req, job->missing_segment)) {
+        free_job(job);
+        return;
+    }
     end(job);
     if (b->is_stopped)
         set_stopping(req);

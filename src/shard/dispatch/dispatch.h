@@ -275,6 +275,9 @@ struct hf_command_hook {
 void hf_dispatcher_add_hook(struct hf_dispatcher *d, struct hf_command_hook *hook);
 /* Delivers req->reply. */
 void hf_hook_finish(struct hf_dispatch_req *req);
+/* In place of that: runs a read of topics again, because its reply refers to a segment that is missing. Returns false,
+ * and does nothing, if the state has not changed, or has returned this segment again after the last repetition. */
+HF_MUST_CHECK bool hf_hook_repeat(struct hf_dispatch_req *req, uint64_t segment);
 
 /* Runs the commands that have HF_CMD_SQL, or contain one that has (shard/tables). */
 struct hf_dispatch_sql {

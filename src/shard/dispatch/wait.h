@@ -51,6 +51,7 @@ struct hf_waiter {
     bool has_stood;       /* it has been in line on some leader; from then on its ticket decides */
     enum hf_unblock unblocked;
     uint64_t ticket, deadline_ms; /* the latter is 0 without a timeout */
+    uint64_t missing_segment;     /* for which hf_hook_repeat has last run it again; 0 = none */
     struct hf_wait_header header; /* session and seq are fixed; the rest is updated before each use */
     struct hf_buf known, encoded; /* the bytes of header.known; the encoded header */
     struct hf_buf ids;            /* XREAD: the ids that its arguments point to now */

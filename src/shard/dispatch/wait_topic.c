@@ -102,3 +102,18 @@ bool hf_dispatch_wait_for_topic(struct hf_dispatch_req *req)
         w->state = WAITING;
     return true;
 }
+
+/* No second gate is needed, because the state has only advanced, and the read is alone in its lane. */
+bool hf_hook_repeat(struct hf_dispatch_req *req, uint64_t segment)
+{
+    struct hf_waiter *w = req->waiter;
+
+    HF_ASSERT(w != NULL && segment != 0);
+    if (segment == w->missing_segment || hf_state_queued_index(w->d->state) == req->index)
+        return false;
+    w->missing_segment = segment;
+    hf_reply_free(&req->reply);
+    hf_claim_release(&req->claim);
+    hf_waiter_read_again(w);
+    return true;
+}
