@@ -64,6 +64,12 @@ defect("full-disk-discards-spares", "R982", "outcomes: a node that stops followi
         "        hf_dispatcher_distrust_state(node->dispatcher, is_bypassed(node));\n    hf_dispatcher_bypass_state("),
        case="schedules test_room_a_full_follower_resolves_a_write_that_it_has_applied")
 
+defect("repair-makes-every-write-unknown", "", "outcomes: a node that is catching up does not resend an unmarked write",
+       ("src/shard/dispatch/watch.c", "    hf_list_append(&d->watch.calls, &req->op.watch.in_list);\n",
+        "    hf_list_append(&d->watch.calls, &req->op.watch.in_list);\n"
+        "    req->op.watch.has_gap = $repair-makes-every-write-unknown && d->watch.is_distrusted;\n"),
+       case="schedules test_catching_up_explains_only_the_writes_that_it_applies")
+
 defect("former-leader-reports-a-gap", "R995", "outcomes: a restarted leader's answer makes a recorded write UNKNOWN",
        ("src/shard/dispatch/witness.c", "d->witness.after && !hf_dispatch_leads(d))",
         "d->witness.after && !hf_dispatch_leads(d) && !$former-leader-reports-a-gap)"),

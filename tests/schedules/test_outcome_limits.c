@@ -133,6 +133,40 @@ START_TEST(test_a_wrong_state_resolves_nothing)
 }
 END_TEST
 
+/* A repaired node that is catching up has no reply for a write whose entry it receives, and the simulator accepts
+ * UNKNOWN for that alone. The node still sees all marks, so it sends a write again that has not reached the leader. */
+START_TEST(test_catching_up_explains_only_the_writes_that_it_applies)
+{
+    struct sim *s = with_short_journals(9716);
+    struct node *f = &s->nodes[2];
+    bool is_executed = _i != 0;
+    struct story_answer a;
+
+    s->explains_unknown = true;
+    misapply(s, f);
+    story_until(s, 1, is_bad(f));
+    allow_repair(s, f);
+    story_until(s, 1, !strcmp(story_ask(s, 1, "SET filler v"), "OK") && !is_bad(f));
+    hf_sim_node_ration(f->fake, "hf-state", 0);
+    ck_assert_str_eq(story_ask(s, 1, "SET filler v"), "OK");
+    story_run(s, OUTCOMES_TRIP_MS);
+    if (is_executed)
+        outcomes_drop_replies(f);
+    else
+        outcomes_drop_calls(f);
+    outcomes_send(s, 0, "INCR n", &a);
+    ck_assert(!hf_healer_is_serving(f->node->healer) && !a.is_done);
+    outcomes_break(s, f);
+    story_await(s, &a, OUTCOMES_SOON_MS);
+    if (is_executed)
+        outcomes_expect_unknown(s, f, &a, "gap");
+    else
+        outcomes_expect(s, &a, "2");
+    hf_sim_node_ration(f->fake, "hf-state", UINT64_MAX);
+    outcomes_end(s, "GET n", "2");
+}
+END_TEST
+
 /* The copy for the repair contains the write, and arrives before its entry, which is therefore never applied. */
 START_TEST(test_a_write_that_a_repair_skips_is_unknown)
 {
@@ -484,6 +518,7 @@ TCase *outcome_limit_cases(void)
     tcase_add_loop_test(tc, test_a_write_within_a_copy_is_unknown, 0, 3);
     tcase_add_test(tc, test_the_leader_answers_a_write_within_a_copy);
     tcase_add_loop_test(tc, test_a_wrong_state_resolves_nothing, 0, 6);
+    tcase_add_loop_test(tc, test_catching_up_explains_only_the_writes_that_it_applies, 0, 2);
     tcase_add_loop_test(tc, test_a_write_that_a_repair_skips_is_unknown, 0, 2);
     tcase_add_loop_test(tc, test_a_stale_claim_in_the_log_is_routed_again, 0, 2);
     tcase_add_loop_test(tc, test_a_delayed_reply_is_not_taken_from_the_log, 0, 6);

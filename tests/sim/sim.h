@@ -272,7 +272,7 @@ struct shard {
     struct holder ids[IDS_MAX];
     struct node *trusted;   /* the operator's choice when replicas differ and no majority agrees */
     uint64_t copied_ms;     /* when the operator last saw a transfer of a copy */
-    uint64_t leader_gap_ms; /* the latest delivery.gap_ms of a node that has led it */
+    uint64_t leader_gap_ms; /* the latest gap in the marks that one of its leaders has recorded */
     bool has_misjudged;     /* a right state was outvoted, and replaced by a wrong one */
     unsigned mishaps;       /* MISHAP_... of its nodes, at any time */
     /* the shard's clock: one reading, the time of that reading, and the latest term in which it was read */
@@ -346,7 +346,8 @@ struct node {
         uint64_t index, term; /* of the last entry that its state was given */
         uint64_t term_index;  /* of the first such entry of that term */
         uint64_t applied_term;
-        uint64_t gap_ms; /* when it last skipped entries, or could not apply them */
+        uint64_t gap_ms;      /* when it last skipped entries, or could not apply them */
+        uint64_t catch_up_ms; /* when its state was last given an entry while catching up after a repair */
     } delivery;
     /* used by faults_disk.c */
     struct {
@@ -524,6 +525,7 @@ struct hf_sim_attempt {
     struct shard *shard;
     uint32_t level; /* of its node */
     bool is_forwarded, is_foreign, has_lost_link;
+    bool lacks_spare; /* its entry reached its node while that was catching up after a repair */
 };
 
 struct request {

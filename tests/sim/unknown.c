@@ -11,6 +11,7 @@
 #include "command/ops.h"
 #include "command/slot.h"
 #include "dispatch/internal.h"
+#include "entry/marks.h"
 #include "mesh/internal.h"
 #include "replica/internal.h"
 #include "sim/sim.h"
@@ -139,10 +140,41 @@ static uint64_t applied_index(const struct node *n)
     return hf_state_applied_index(hf_replica_state(n->node));
 }
 
+struct delivery {
+    const struct node *node;
+    const struct hf_log_entry *entry;
+};
+
+static void note_lacking_spare(struct sim *s, struct request *r, const void *data)
+{
+    const struct delivery *to = data;
+    const struct hf_proxy_call *call = &r->req.op.call;
+    struct hf_marks_reader marks = hf_marks_reader(hf_slice(to->entry->data, to->entry->len));
+
+    if (&s->nodes[r->client->at] != to->node || !r->attempt.is_forwarded)
+        return;
+    while (hf_marks_next(&marks))
+        r->attempt.lacks_spare |=
+            marks.mark.stream == call->stream_id && hf_proxy_number(call->sequence) - marks.mark.number < marks.count;
+}
+
+/* A repaired state builds no replies until it has caught up (R982), which concerns only the calls that these entries
+ * mark. The first entry is a gap for all calls, because delivery has returned to the index of the copy. */
+static void note_catching_up(struct sim *s, struct node *n, const struct hf_log_entry *e)
+{
+    if (n->delivery.catch_up_ms < n->delivery.gap_ms)
+        n->delivery.gap_ms = hf_sim_now_ms(s);
+    n->delivery.catch_up_ms = hf_sim_now_ms(s);
+    if (e->type == HF_ENTRY_COMMAND)
+        each_request(s, note_lacking_spare, &(struct delivery){n, e});
+}
+
 void hf_sim_note_delivery(struct sim *s, struct node *n, const struct hf_log_entry *e)
 {
     if (e->index > n->delivery.index + 1)
         n->delivery.gap_ms = hf_sim_now_ms(s);
+    if (n->node && !hf_healer_is_serving(n->node->healer))
+        note_catching_up(s, n, e);
     if (e->term != n->delivery.term)
         n->delivery.term_index = e->index;
     n->delivery.index = e->index;
@@ -150,13 +182,13 @@ void hf_sim_note_delivery(struct sim *s, struct node *n, const struct hf_log_ent
 }
 
 /* A copy takes the place of entries, and a state that is suspended, found wrong or halted for a fork computes no
- * replies. Nor does a repaired one until it has caught up (R982). */
+ * replies. */
 static void look_at_delivery(struct sim *s, struct node *n)
 {
     const struct hf_state *st = hf_replica_state(n->node);
 
     if (applied_index(n) > n->delivery.index || hf_state_is_suspended(st) || hf_state_halt(st) ||
-        hf_integrity_is_state_bad(hf_replica_integrity(n->node)) || !hf_healer_is_serving(n->node->healer))
+        hf_integrity_is_state_bad(hf_replica_integrity(n->node)))
         n->delivery.gap_ms = hf_sim_now_ms(s);
     if (applied_index(n) > n->delivery.index)
         n->delivery.index = applied_index(n);
@@ -213,6 +245,12 @@ static void look_at_touch(struct sim *s, struct node *n, const struct shard *sh,
     }
 }
 
+/* A node records no marks for other shards while it catches up after a repair. */
+static uint64_t record_gap_ms(const struct node *n)
+{
+    return n->delivery.gap_ms > n->delivery.catch_up_ms ? n->delivery.gap_ms : n->delivery.catch_up_ms;
+}
+
 void hf_sim_unknown_turn(struct sim *s)
 {
     if (!s->explains_unknown)
@@ -224,8 +262,8 @@ void hf_sim_unknown_turn(struct sim *s)
     for (unsigned k = 0; k < s->n_shards; k++) {
         const struct node *leader = hf_sim_leader_of(s, s->shards[k]);
 
-        if (leader && leader->delivery.gap_ms > s->shards[k]->leader_gap_ms)
-            s->shards[k]->leader_gap_ms = leader->delivery.gap_ms;
+        if (leader && record_gap_ms(leader) > s->shards[k]->leader_gap_ms)
+            s->shards[k]->leader_gap_ms = record_gap_ms(leader);
         for (unsigned i = 0; i < s->n_all; i++)
             look_at_touch(s, &s->nodes[i], s->shards[k], leader);
     }
@@ -271,7 +309,7 @@ static bool lacks_record(struct sim *s, const struct request *r)
     const struct hf_sim_attempt *a = &r->attempt;
     const struct node *leader = a->shard ? hf_sim_leader_of(s, a->shard) : NULL;
 
-    return !a->shard || a->shard->leader_gap_ms >= a->steady_ms || (leader && leader->delivery.gap_ms >= a->steady_ms);
+    return !a->shard || a->shard->leader_gap_ms >= a->steady_ms || (leader && record_gap_ms(leader) >= a->steady_ms);
 }
 
 static bool has_lost_touch(const struct sim *s, const struct node *n, uint64_t since_ms)
@@ -325,6 +363,8 @@ static enum hf_sim_tally find_cause(struct sim *s, const struct node *n, const s
         return TALLY_UNKNOWN_GAP;
     if (a->ms == 0)
         return TALLIES;
+    if (a->lacks_spare && is_reply_lost(s, n, r))
+        return TALLY_UNKNOWN_GAP;
     if (a->level < HF_LEVEL_MARKS && is_reply_lost(s, n, r))
         return TALLY_UNKNOWN_LEVEL;
     if (a->is_foreign && lacks_record(s, r) && is_reply_lost(s, n, r))
