@@ -1,8 +1,8 @@
 /* inquire.c: takes the place of watch.c's reading for the calls to another shard, whose log this node does not have. It
  * asks that shard's leader for the marks of a stream (witness.c), until resolve.c has decided the calls.
  *
- * Each call has an index up to which all its marks are known. It begins as one that was committed before the call was
- * sent, and advances only with answers that continue from there. */
+ * Invariant: a call without a gap knows all its marks up to its seen_index. That begins as an index which was committed
+ * before the call was sent, and so precedes its entries. An answer that does not continue from there is a gap. */
 #include "dispatch/internal.h"
 
 #define PAUSE_MS 10u
@@ -18,32 +18,37 @@ static struct hf_dispatch_req *find_call(const struct hf_dispatcher *d, uint64_t
 /* Returns false if the record is malformed. */
 static bool read_record(struct hf_dispatcher *d, struct hf_reader *in)
 {
-    uint64_t index = hf_read_u64(in);
-    struct hf_mark mark = {.stream = hf_read_u64(in)};
-    struct hf_reader run = hf_reader(hf_read_slice(in));
+    const struct hf_record_head *head = (const void *)hf_reader_take(in, sizeof *head);
+    struct hf_reader run = hf_reader(hf_read_bytes(in, head ? hf_load_u32(head->run_bytes) : 0));
+    const struct hf_run_head *first = (const void *)hf_reader_take(&run, sizeof *first);
+    struct hf_mark mark;
 
-    mark.number = hf_read_u64(&run);
-    mark.kind = hf_read_u8(&run);
-    mark.reply = hf_read_slice(&run);
+    if (head == NULL || first == NULL)
+        return false;
+    mark = (struct hf_mark){hf_load_u64(head->stream), hf_load_u64(first->number), first->kind,
+                            hf_read_bytes(&run, hf_load_u32(first->carried_bytes))};
     for (; !run.failed && hf_reader_left(&run) != 0; mark.number++) {
         struct hf_slice reply = hf_read_slice(&run);
         struct hf_dispatch_req *req = find_call(d, mark.number);
 
-        if (req != NULL && index > req->op.watch.seen_index)
-            hf_watch_adopt(req, index, &mark, reply);
+        if (req != NULL && hf_load_u64(head->index) > req->op.watch.seen_index) /* it has the earlier marks */
+            hf_watch_adopt(req, hf_load_u64(head->index), &mark, reply);
     }
-    return !in->failed && !run.failed;
+    return !run.failed;
 }
 
 static void on_answer(struct hf_proxy_call *call, enum hf_proxy_fate fate, struct hf_slice answer)
 {
     struct hf_dispatcher *d = call->data;
     struct hf_reader in = hf_reader(answer);
-    uint64_t after = hf_read_u64(&in), index = hf_read_u64(&in), term = hf_read_u64(&in);
+    const struct hf_answer_head *head = (const void *)hf_reader_take(&in, sizeof *head);
+    uint64_t after = head ? hf_load_u64(head->after) : 0, index = head ? hf_load_u64(head->index) : 0;
+    uint64_t term = head ? hf_load_u64(head->term) : 0;
     bool is_whole = true;
 
+    HF_ASSERT(d->inquiry.is_in_flight);
     d->inquiry.is_in_flight = false;
-    if (fate != HF_PROXY_ANSWERED || in.failed)
+    if (fate != HF_PROXY_ANSWERED || head == NULL)
         return;
     while (is_whole && hf_reader_left(&in) != 0)
         is_whole = read_record(d, &in);
@@ -73,6 +78,7 @@ void hf_inquire(struct hf_dispatcher *d, const struct hf_dispatch_req *req)
     HF_LIST_EACH (const struct hf_dispatch_req, other, &d->watch.calls, op.watch.in_list)
         if (other->op.call.stream_id == d->inquiry.stream_id && other->op.watch.seen_index < after)
             after = other->op.watch.seen_index;
+    HF_ASSERT(after <= req->op.watch.seen_index); /* the answer continues every call of the stream */
     d->inquiry.call = (struct hf_proxy_call){.data = d, .cb = on_answer};
     d->inquiry.is_in_flight = hf_proxy_inquire(d->proxy, link, after, d->inquiry.stream_id, &d->inquiry.call) == 0;
 }

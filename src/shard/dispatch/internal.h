@@ -32,6 +32,7 @@
 #ifndef HF_DISPATCH_INTERNAL_H
 #define HF_DISPATCH_INTERNAL_H
 
+#include "base/assert.h"
 #include "base/list.h"
 #include "base/shares.h"
 #include "base/table.h"
@@ -506,7 +507,18 @@ void hf_resolve_count_error(struct hf_dispatcher *d, struct hf_dispatch_req *req
 /* inquire.c: asks for the further marks of the call's stream, unless an inquiry is in flight or was sent just now. */
 void hf_inquire(struct hf_dispatcher *d, const struct hf_dispatch_req *req);
 
-/* witness.c */
+/* witness.c writes the answer to an inquiry, and inquire.c reads it: a head, and a record for each run of marks. */
+struct hf_answer_head {
+    uint8_t after[8], index[8]; /* the records are all that the stream has in the entries after + 1 to index */
+    uint8_t term[8];            /* of an entry up to `index` */
+};
+struct hf_record_head {
+    uint8_t index[8], stream[8], run_bytes[4]; /* the run follows */
+};
+/* Then follow the carried reply, and a slice with the reply of each call, which is empty if that was not kept. */
+struct hf_run_head {
+    uint8_t number[8], kind, carried_bytes[4]; /* the number is that of the first call */
+};
 /* Returns the request with which the entry is applied. `apply` is the one so far, or NULL. `accounts` are its own if it
  * asks for spare replies, and otherwise NULL. */
 struct hf_state_entry *hf_witness_entry(struct hf_dispatcher *d, struct hf_log_entry *e, struct hf_state_entry *apply,

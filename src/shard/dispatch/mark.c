@@ -1,4 +1,9 @@
-/* mark.c: the leader's part in resolving forwarded calls (resolve.c). It marks their proposals, and answers fences. */
+/* mark.c: the leader's part in resolving forwarded calls (resolve.c). It marks their proposals, and answers fences.
+ *
+ * The caller sends a write again if it finds no mark, which needs two invariants. Every proposal that can have an
+ * effect for a call on a named stream has a mark, and is made in the term that the call names. And a fence is answered
+ * only when its stream can propose nothing more: the proxy has banned the name, and all lanes of the stream are gone.
+ */
 #include "base/mem.h"
 #include "command/nest.h"
 #include "dispatch/internal.h"
@@ -23,6 +28,7 @@ bool hf_delay_may_have_debts(const struct hf_dispatch_req *req)
     return req->context.carrier.realm == 0 && hf_nested_find(req->command, &req->args, may_have_debts, NULL);
 }
 
+/* A blocking command needs no mark, because the state keeps what it has taken. */
 bool hf_dispatch_is_marked(const struct hf_dispatch_req *req)
 {
     return req->lane->stream_id != 0 && req->waiter == NULL;
@@ -81,6 +87,7 @@ void hf_dispatch_take_fence(void *state, uint64_t sequence, uint64_t term, uint6
         hf_proxy_refuse(asker->remote, sequence);
         return;
     }
+    HF_ASSERT(stream_id != 0); /* hf_proxy_ban refuses it; 0 would count the lanes without a name */
     f = hf_malloc(sizeof *f);
     *f = (struct served_fence){.asker = asker, .sequence = sequence, .term = term, .stream_id = stream_id};
     hf_list_append(&d->served_fences, &f->in_list);

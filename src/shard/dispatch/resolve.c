@@ -1,9 +1,20 @@
 /* resolve.c: decides what became of forwarded calls whose replies the leader has not given, from what watch.c has found
  * in the log (docs/internals/outcomes.md).
  *
- * A call is held if its stream has broken, or if the leader did not know its outcome. It is closed once this node has
- * seen every entry that can ever be committed for it: an entry of a later term was delivered, or the index with which
- * the leader has answered a fence. A closed call without a mark was not executed, and never will be. */
+ * Invariant: a write is sent again only if it was not executed and never will be, and no later command of its lane may
+ * have run. So no write runs twice, and a connection keeps its order.
+ *
+ * A call is *held* if its stream has broken, or if the leader did not know its outcome. It is *closed* once this node
+ * has seen every entry that can ever be committed for it. Either of two events shows that:
+ *
+ *   a later term  A leader proposes a call only in the term that the call names, and terms never decrease along a log.
+ *                 So no entry of the call follows a committed entry of a later term.
+ *   a fence       The leader of the call's term has ended the stream, and has then answered with its last index. So no
+ *                 entry of the call follows that index.
+ *
+ * Every proposal of a call has a mark (mark.c), and watch.c notes a gap if it misses an entry. A closed call with
+ * neither a mark nor a gap was therefore not executed. A write whose outcome remains open ends with UNKNOWN.
+ * A pass visits the calls in the order of their sending, and one that has to wait delays the later ones of its lane. */
 #include "base/mem.h"
 #include "dispatch/internal.h"
 #include "proxy/wire.h"
@@ -33,6 +44,7 @@ static bool is_write(const struct hf_dispatch_req *req)
     return (req->command->flags & HF_CMD_WRITE) != 0;
 }
 
+/* The command has run, or may have. An earlier one of its lane that is sent again would run after it. */
 static void note_run(const struct hf_dispatch_req *req)
 {
     if (req->lane->ran_seq < req->seq)
@@ -45,8 +57,9 @@ static void on_fenced(struct hf_proxy_call *call, enum hf_proxy_fate fate, struc
 {
     struct fence *f = call->data;
 
+    HF_ASSERT(f->is_in_flight && f->index == 0);
     f->is_in_flight = false;
-    if (fate != HF_PROXY_ANSWERED || hf_value_int(reply) <= 0)
+    if (fate != HF_PROXY_ANSWERED || hf_value_int(reply) <= 0) /* the next pass asks again */
         return;
     f->index = (uint64_t)hf_value_int(reply);
     hf_resolve_wake(f->d);
@@ -65,7 +78,9 @@ static struct fence *fence_of(struct hf_dispatcher *d, const struct hf_dispatch_
     return f;
 }
 
-/* Asks for a fence if only that can close the call. */
+/* Reports whether this node has seen every entry that the call can have. A new term alone does not show that: its
+ * leader may still commit the entries of the former one (R978). If the call's stream has broken while its leader stays,
+ * no later term will come, so this asks for a fence. */
 static bool is_closed(struct hf_dispatcher *d, const struct hf_dispatch_req *req)
 {
     uint64_t seen_term = d->foreign ? req->op.watch.seen_term : d->watch.term;
@@ -99,32 +114,35 @@ static void free_unneeded_fences(struct hf_dispatcher *d)
 
 /* ---- deciding ----------------------------------------------------------------------------------------- */
 
+/* Ends the watch of a call that is decided. If the proxy still has the call, a late reply must not end it a second
+ * time. Giving it up reports it as lost, which holds it through hf_resolve_hold. */
 static void release(struct hf_dispatcher *d, struct hf_dispatch_req *req)
 {
-    if (req->op.watch.held_ms == 0) /* its former leader has not answered yet, and the call is held from here on */
+    if (req->op.watch.held_ms == 0)
         hf_proxy_give_up(&req->op.call);
+    HF_ASSERT(req->op.watch.held_ms != 0 && req->lane->n_held != 0);
     req->lane->n_held--;
     hf_watch_end(d, req);
 }
 
+/* Applying is deterministic, so the reply that was computed from the marked entry equals that of the leader. */
 static void reply_with_spare(struct hf_dispatcher *d, struct hf_dispatch_req *req)
 {
-    struct hf_proxy_call *call = &req->op.call;
-
+    HF_ASSERT(req->op.watch.spares != NULL);
     req->reply.buf.len = 0;
     (void)hf_watch_find(req, &req->reply.buf);
     release(d, req);
     hf_counter_add(d->watch.replied_total, 1);
-    if (hf_dispatch_is_stale(req)) { /* as the leader would have found (R982) */
+    if (hf_dispatch_is_stale(req)) { /* the slot had moved, so the entry had no effect: route it again (R982) */
         req->lane->misrouted.is_remote = true;
         hf_dispatch_landed(req);
         hf_dispatch_misroute(req);
         return;
     }
     req->outcome = hf_wire_outcome(hf_dispatch_reply(req));
-    if (req->outcome == HF_OUTCOME_MISROUTED) /* a script has returned that text */
+    if (req->outcome == HF_OUTCOME_MISROUTED) /* it was applied, so a script has returned that text */
         req->outcome = HF_OUTCOME_REPLIED;
-    req->index = req->entry = d->foreign ? 0 : call->index;
+    req->index = req->entry = d->foreign ? 0 : req->op.call.index;
     hf_dispatch_landed(req);
     hf_dispatch_finish(req, END_RAN);
 }
@@ -139,9 +157,11 @@ static void resend(struct hf_dispatcher *d, struct hf_dispatch_req *req)
     hf_dispatch_return(req);
 }
 
-/* Without a doubt, it was not executed. */
+/* Ends a call that has no reply and cannot be sent again. `doubt` is the reason why a write may have been executed, and
+ * makes it UNKNOWN. HF_DOUBT_NONE means that it was not executed, but a later command of its lane may have been. */
 static void fail(struct hf_dispatcher *d, struct hf_dispatch_req *req, enum hf_doubt doubt)
 {
+    HF_ASSERT(req->op.watch.held_ms != 0); /* otherwise the leader may still answer */
     release(d, req);
     note_run(req);
     hf_counter_add(d->watch.holes_total, doubt == HF_DOUBT_NONE);
@@ -152,7 +172,7 @@ static void fail(struct hf_dispatcher *d, struct hf_dispatch_req *req, enum hf_d
     }
     req->doubt = doubt;
     req->outcome = HF_OUTCOME_UNKNOWN;
-    if (req->reply.buf.len == 0) /* otherwise it is the leader's message */
+    if (req->reply.buf.len == 0) /* otherwise it has the leader's own UNKNOWN, which tells more */
         hf_dispatch_set_cause(req, HF_CAUSE_WRITE_LOST);
     hf_dispatch_finish(req, END_RAN);
 }
@@ -164,17 +184,22 @@ static bool is_overdue(const struct hf_dispatcher *d, const struct hf_watch *w)
     return w->held_ms != 0 && (d->is_stopped || d->env->boot_ms(d->env) >= w->held_ms + d->config.unknown_timeout_ms);
 }
 
-/* Returns false if the call has to wait. */
+/* Ends the call or sends it again, or returns false if it has to wait. is_final: the call is closed. A read has no
+ * effect, so it may be repeated before it is closed, unless it could then see a later write of its lane (R2). Any other
+ * call must be closed and unmarked, or it could run twice (R978), and must not follow a later command of its lane that
+ * may have run (R980). */
 static bool decide(struct hf_dispatcher *d, struct hf_dispatch_req *req, bool is_final)
 {
     const struct hf_watch *w = &req->op.watch;
     enum hf_finding finding = hf_watch_find(req, NULL);
-    bool is_harmless = !is_write(req) && req->lane->forwarded_write_seq < req->seq; /* it sees no later write (R2) */
-    bool was_not_executed = finding == HF_FINDING_NOTHING && is_final;              /* nor will it be (R978) */
+    bool is_harmless = !is_write(req) && req->lane->forwarded_write_seq < req->seq;
+    bool was_not_executed = finding == HF_FINDING_NOTHING && is_final;
 
+    HF_ASSERT(w->held_ms != 0 || is_final);
+    HF_ASSERT(!was_not_executed || (!w->has_gap && !w->is_opaque));
     if (finding == HF_FINDING_REPLY)
         reply_with_spare(d, req);
-    else if (is_harmless || (was_not_executed && req->lane->ran_seq < req->seq)) /* it overtakes nothing (R980) */
+    else if (is_harmless || (was_not_executed && req->lane->ran_seq < req->seq))
         resend(d, req);
     else if (w->held_ms == 0) /* the leader may still answer */
         return false;
@@ -189,8 +214,9 @@ static bool decide(struct hf_dispatcher *d, struct hf_dispatch_req *req, bool is
     return true;
 }
 
-/* Notes which commands of each lane may have run. A lane waits while one of its marked entries is being applied, and
- * while a call has not left this node. */
+/* Notes which commands of each lane may have run. This precedes all decisions, because that about a call depends on the
+ * later calls of its lane. A lane waits while one of its marked entries is being applied, since the reply will follow
+ * unless the state is stuck. It also waits while a call has not left this node, since the proxy cannot give that up. */
 static void survey(struct hf_dispatcher *d)
 {
     bool is_patient = !d->is_stopped && !d->foreign && !hf_state_is_stuck(d->state, d->config.unknown_timeout_ms);
@@ -215,11 +241,13 @@ void hf_resolve(struct hf_dispatcher *d)
         struct hf_lane *lane = req->lane;
         bool is_final = is_closed(d, req);
 
+        HF_ASSERT(req->state == REQ_STARTED && lane->kind == KIND_FORWARDED && lane->d == d);
+        HF_ASSERT(req->term == lane->term && lane->n_held <= lane->n_in_flight);
         if (d->foreign && !is_final && !d->is_stopped && (req->op.watch.held_ms != 0 || req->term < d->foreign->term)) {
             hf_inquire(d, req);
             d->watch.is_resolving = true;
         }
-        if (req->op.watch.held_ms == 0 && (!is_final || d->is_stopped))
+        if (req->op.watch.held_ms == 0 && (!is_final || d->is_stopped)) /* the proxy will end it */
             continue;
         if (lane->waits_in_pass != d->watch.pass && decide(d, req, is_final))
             continue;
@@ -231,6 +259,8 @@ void hf_resolve(struct hf_dispatcher *d)
         d->env->timer_start(d->env, &d->watch.timer, POLL_MS);
 }
 
+/* A leader that has lost its majority replies UNKNOWN without an index. The log will still decide that write, so it is
+ * held like a lost one. With an index the write was applied, and that reply is final. */
 bool hf_resolve_hold(struct hf_dispatch_req *req, enum hf_proxy_fate fate, struct hf_slice reply)
 {
     struct hf_dispatcher *d = req->lane->d;
@@ -238,6 +268,7 @@ bool hf_resolve_hold(struct hf_dispatch_req *req, enum hf_proxy_fate fate, struc
     bool is_open = fate == HF_PROXY_ANSWERED && call->outcome == HF_OUTCOME_UNKNOWN && call->index == 0 &&
                    is_write(req) && hf_reply_is_valid(reply);
 
+    HF_ASSERT(call->wants_mark && req->op.watch.held_ms == 0); /* the proxy ends a call once */
     if (fate != HF_PROXY_LOST && !is_open) {
         if (fate == HF_PROXY_ANSWERED)
             note_run(req);
@@ -246,7 +277,7 @@ bool hf_resolve_hold(struct hf_dispatch_req *req, enum hf_proxy_fate fate, struc
     }
     hf_buf_put(&req->reply.buf, reply.ptr, reply.len);
     req->op.watch.is_lost = fate == HF_PROXY_LOST;
-    req->op.watch.held_ms = d->env->boot_ms(d->env) + 1;
+    req->op.watch.held_ms = d->env->boot_ms(d->env) + 1; /* never 0 */
     req->lane->n_held++;
     d->watch.is_resolving = true;
     hf_resolve_wake(d);
@@ -257,11 +288,10 @@ bool hf_resolve_hold(struct hf_dispatch_req *req, enum hf_proxy_fate fate, struc
 
 static bool says(const struct hf_dispatch_req *req, const char *start)
 {
-    struct hf_slice text = hf_value_error(hf_dispatch_reply(req));
-
-    return text.len >= strlen(start) && memcmp(text.ptr, start, strlen(start)) == 0;
+    return hf_has_prefix_str(hf_value_error(hf_dispatch_reply(req)), start);
 }
 
+/* Returns the cause of an UNKNOWN, for the metrics only. HF_DOUBT_NONE = the reply is another error. */
 static enum hf_doubt doubt_of(const struct hf_dispatcher *d, const struct hf_dispatch_req *req)
 {
     bool was_applied = req->index != 0 || (d->foreign && req->cause == HF_CAUSE_NONE && req->op.call.index != 0);
@@ -272,7 +302,7 @@ static enum hf_doubt doubt_of(const struct hf_dispatcher *d, const struct hf_dis
         return req->doubt;
     if (was_applied && !says(req, "UNKNOWN outcome: ")) /* a script has returned that text */
         return HF_DOUBT_NONE;
-    if (was_applied) /* but its element is gone, or another shard has not confirmed it */
+    if (was_applied) /* the element of a blocking command is gone, or another shard has not confirmed the change */
         return req->command->waits ? HF_DOUBT_BLOCKING : HF_DOUBT_SHARD;
     if (req->cause == HF_CAUSE_WAIT_LOST)
         return HF_DOUBT_BLOCKING;

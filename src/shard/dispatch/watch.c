@@ -1,6 +1,10 @@
 /* watch.c: looks in the committed entries for the marks of this node's forwarded calls, and keeps the replies that
  * applying them produces as spares. It does so for every call, because an entry may be applied before the loss of its
- * reply is known. resolve.c uses the findings. */
+ * reply is known. resolve.c uses the findings.
+ *
+ * Invariant: HF_FINDING_NOTHING means that no entry since the sending of a call has had an effect for it. Every
+ * delivered entry passes hf_dispatcher_watch, and a call has a gap for good once an entry is skipped or unreadable, or
+ * its marked entry yields no reply that can be trusted. */
 #include "base/mem.h"
 #include "dispatch/internal.h"
 
@@ -28,6 +32,7 @@ static void drop_spare(struct hf_watch *w)
 {
     if (w->spares == NULL)
         return;
+    HF_ASSERT(w->spares->n_calls != 0);
     w->spares->n_calls--;
     free_if_unused(w->spares);
     w->spares = NULL;
@@ -35,6 +40,7 @@ static void drop_spare(struct hf_watch *w)
 
 void hf_watch_begin(struct hf_dispatcher *d, struct hf_dispatch_req *req)
 {
+    HF_ASSERT(req->op.call.wants_mark && req->op.call.stream_id != 0);
     req->op.watch = (struct hf_watch){.seen_index = d->foreign ? d->foreign->index : 0};
     hf_table_add(&d->watch.by_number, &req->op.watch.link, hf_proxy_number(req->op.call.sequence));
     hf_list_append(&d->watch.calls, &req->op.watch.in_list);
@@ -56,6 +62,7 @@ void hf_watch_skip(struct hf_dispatcher *d, uint64_t index)
     hf_resolve_wake(d);
 }
 
+/* A state that was found wrong may have computed wrong replies before. Their calls have run, so they get a gap. */
 void hf_dispatcher_distrust_state(struct hf_dispatcher *d, bool is_distrusted)
 {
     d->watch.is_distrusted = is_distrusted;
@@ -73,6 +80,7 @@ static void on_applied(struct hf_state_entry *apply)
 {
     struct hf_spares *s = apply->data;
 
+    HF_ASSERT(!s->is_applied);
     s->is_applied = true;
     if (s->n_calls != 0)
         hf_resolve_wake(s->d);
@@ -122,7 +130,8 @@ void hf_watch_adopt(struct hf_dispatch_req *req, uint64_t index, const struct hf
     w->carried = hf_slice(mark->kind == HF_MARK_CARRIED ? result->replies.buf.data + reply.len : NULL, mark->reply.len);
 }
 
-/* Returns the request for the spare replies, or NULL if none is needed or possible. */
+/* Returns the request for the spare replies, or NULL if none is needed or possible. A later mark of a call replaces the
+ * spare of an earlier one, because a call is proposed again only if that had no effect. */
 static struct hf_spares *read_marks(struct hf_dispatcher *d, struct hf_log_entry *e, bool may_keep)
 {
     struct hf_marks_reader r = hf_marks_reader(hf_slice(e->data, e->len));
@@ -176,7 +185,7 @@ struct hf_state_entry *hf_dispatcher_watch(struct hf_dispatcher *d, struct hf_lo
     if (e->type == HF_ENTRY_COMMAND)
         s = read_marks(d, e, claimed == NULL && !d->watch.is_distrusted);
     d->watch.term = e->term;
-    /* The calls are in the order of their terms. */
+    /* An entry of a later term closes calls. They are in the order of their terms, so the first one tells. */
     d->watch.is_resolving |= HF_LIST_FIRST(struct hf_dispatch_req, &d->watch.calls, op.watch.in_list)->term < e->term;
     hf_resolve_wake(d);
     return s ? witness(d, e, &s->apply, s->accounts) : witness(d, e, claimed, NULL);

@@ -2,11 +2,10 @@
  * (inquire.c). Every member does so, because it may be the next leader. It reports only on committed entries, so an
  * answer is true whatever its role is.
  *
- * A record is a u64 index, the u64 name of a stream, and a slice with one run: u64 number of the first call, u8 kind,
- * the carried reply as a slice, and a slice with each reply of applying. That is empty if the reply was not kept.
- *
- * An answer has u64 `after`, u64 `index` and u64 term of an entry up to that index. Then follow all records that the
- * stream has after `after` and up to `index`. */
+ * Invariant: the chunks have every mark of another shard's call in the entries after witness.after and before the first
+ * pending one. An answer covers only that range, because the asker sends a write again if it has no mark there.
+ * Whatever loses a mark therefore advances witness.after: a skipped or unreadable entry, a state that is not trusted,
+ * and the limits on age and size. A reply may be dropped without that, since its mark alone makes the write UNKNOWN. */
 #include "base/mem.h"
 #include "dispatch/internal.h"
 
@@ -20,7 +19,7 @@
 
 struct chunk {
     struct hf_list_node in_list;
-    struct hf_buf records;
+    struct hf_buf records; /* as in an answer (struct hf_record_head) */
     uint64_t last_index, opened_ms;
 };
 
@@ -53,6 +52,7 @@ void hf_witness_forget(struct hf_dispatcher *d, uint64_t index)
         hf_buf_free(&c->records);
         hf_free(c);
     }
+    HF_ASSERT(c != NULL || d->witness.bytes == 0);
 }
 
 static void on_timer(struct hf_timer *timer)
@@ -93,27 +93,31 @@ static bool next_foreign(struct hf_marks_reader *r)
     return false;
 }
 
+/* Appends the record of the current run. Beyond len_max it omits the replies, so that a large entry keeps its marks. */
 static void put_run(struct hf_buf *out, uint64_t index, const struct hf_marks_reader *r,
                     const struct hf_apply_result *result, size_t len_max)
 {
-    uint8_t *head = hf_buf_append(out, 33);
-    size_t start = out->len - 13;
+    size_t start = out->len;
+    struct hf_record_head *head = (void *)hf_buf_append(out, sizeof *head + sizeof(struct hf_run_head));
+    struct hf_run_head *run = (void *)(head + 1);
 
-    hf_store_u64(head, index);
-    hf_store_u64(head + 8, r->mark.stream);
-    hf_store_u64(head + 20, r->mark.number);
-    head[28] = (uint8_t)r->mark.kind;
-    hf_store_u32(head + 29, (uint32_t)r->mark.reply.len);
+    HF_ASSERT(r->position + r->count <= result->n); /* hf_marks_next and keep have checked it */
+    hf_store_u64(head->index, index);
+    hf_store_u64(head->stream, r->mark.stream);
+    hf_store_u64(run->number, r->mark.number);
+    run->kind = (uint8_t)r->mark.kind;
+    hf_store_u32(run->carried_bytes, (uint32_t)r->mark.reply.len);
     hf_buf_put(out, r->mark.reply.ptr, r->mark.reply.len);
     for (uint32_t i = 0; i < r->count; i++) {
         struct hf_slice reply = hf_apply_result_at(result, r->position + i);
 
         if (reply.len > REPLY_BYTES_MAX || out->len > len_max)
             reply.len = 0;
-        hf_store_u32(hf_buf_append(out, 4), (uint32_t)reply.len);
+        hf_buf_put_u32(out, (uint32_t)reply.len);
         hf_buf_put(out, reply.ptr, reply.len);
     }
-    hf_store_u32(out->data + start - 4, (uint32_t)(out->len - start));
+    head = (void *)(out->data + start); /* the buffer may have moved */
+    hf_store_u32(head->run_bytes, (uint32_t)(out->len - start - sizeof *head));
 }
 
 static void keep(struct hf_dispatcher *d, const struct hf_log_entry *e, const struct hf_state_entry *apply)
@@ -122,11 +126,13 @@ static void keep(struct hf_dispatcher *d, const struct hf_log_entry *e, const st
     struct chunk *c;
     size_t len;
 
-    if (apply->is_failed || apply->result.n != r.n_commands) /* the state has skipped it */
+    if (apply->is_failed || apply->result.n != r.n_commands) /* the state has skipped it, so it has no replies */
         hf_witness_forget(d, e->index);
     if (e->index <= d->witness.after)
         return;
     c = open_chunk(d);
+    HF_ASSERT(c->last_index <
+              e->index); /* after a repair, the entries that are delivered again precede witness.after */
     len = c->records.len;
     while (next_foreign(&r))
         put_run(&c->records, e->index, &r, &apply->result, KEPT_BYTES_MAX / 2);
@@ -152,6 +158,7 @@ static void on_applied(struct hf_state_entry *apply)
     hf_free(p);
 }
 
+/* An entry with marks of another shard is pending until it is applied, because its records need the replies. */
 struct hf_state_entry *hf_witness_entry(struct hf_dispatcher *d, struct hf_log_entry *e, struct hf_state_entry *apply,
                                         uint64_t *accounts)
 {
@@ -159,12 +166,13 @@ struct hf_state_entry *hf_witness_entry(struct hf_dispatcher *d, struct hf_log_e
     struct hf_marks_reader r;
     struct pending *p;
 
+    HF_ASSERT(e->index == d->watch.index && !d->watch.is_distrusted);
     d->witness.term = e->term;
     if (e->type != HF_ENTRY_COMMAND)
         return apply;
     r = hf_marks_reader(hf_slice(e->data, e->len));
     if (!next_foreign(&r)) {
-        if (r.in.failed)
+        if (r.in.failed) /* the unreadable part may have a mark */
             hf_witness_forget(d, e->index);
         return apply;
     }
@@ -177,7 +185,7 @@ struct hf_state_entry *hf_witness_entry(struct hf_dispatcher *d, struct hf_log_e
     }
     do {
         for (uint32_t i = 0; accounts != NULL && i < r.count; i++)
-            accounts[r.position + i] = 0;
+            accounts[r.position + i] = 0; /* the reply is wanted, on the account of the node */
     } while (next_foreign(&r));
     if (r.in.failed)
         hf_witness_forget(d, e->index);
@@ -192,12 +200,12 @@ struct hf_state_entry *hf_witness_entry(struct hf_dispatcher *d, struct hf_log_e
 static void select_records(const struct chunk *c, uint64_t stream_id, uint64_t after, struct hf_buf *out)
 {
     for (struct hf_reader in = hf_reader(hf_buf_slice(&c->records)); hf_reader_left(&in) != 0;) {
-        const uint8_t *from = in.p;
-        uint64_t index = hf_read_u64(&in), stream = hf_read_u64(&in);
+        const struct hf_record_head *head = (const void *)hf_reader_take(&in, sizeof *head);
 
-        (void)hf_read_slice(&in);
-        if (index > after && stream == stream_id)
-            hf_buf_put(out, from, (size_t)(in.p - from));
+        HF_ASSERT(head != NULL); /* put_run has written it */
+        (void)hf_reader_take(&in, hf_load_u32(head->run_bytes));
+        if (hf_load_u64(head->index) > after && hf_load_u64(head->stream) == stream_id)
+            hf_buf_put(out, head, sizeof *head + hf_load_u32(head->run_bytes));
     }
 }
 
@@ -207,9 +215,11 @@ void hf_witness_answer(void *state, uint64_t sequence, uint64_t after, uint64_t 
     const struct hf_dispatcher *d = asker->d;
     /* The answer ends before the first entry whose marks are not recorded yet (R996). */
     const struct pending *p = HF_LIST_FIRST(struct pending, &d->witness.pending, in_list);
+    struct hf_answer_head head;
     struct hf_buf out = {0};
 
-    /* A gap is final for the asker. A former leader that has restarted leaves the answer to its successor. */
+    /* A gap makes the asker's writes UNKNOWN for good, whereas it repeats an inquiry that is refused. So only the
+     * leader reports a gap: a former one that has restarted lacks the marks that its successor may have. */
     if (!(stream_id & HF_PROXY_OTHER_SHARD) || !d->is_sharded || d->watch.is_distrusted ||
         (after < d->witness.after && !hf_dispatch_leads(d))) {
         hf_proxy_refuse(asker->remote, sequence);
@@ -217,9 +227,10 @@ void hf_witness_answer(void *state, uint64_t sequence, uint64_t after, uint64_t 
     }
     if (after < d->witness.after)
         after = d->witness.after;
-    hf_buf_put_u64(&out, after);
-    hf_buf_put_u64(&out, p ? p->entry->index - 1 : d->watch.index);
-    hf_buf_put_u64(&out, p ? p->previous_term : d->witness.term);
+    hf_store_u64(head.after, after);
+    hf_store_u64(head.index, p ? p->entry->index - 1 : d->watch.index);
+    hf_store_u64(head.term, p ? p->previous_term : d->witness.term);
+    hf_buf_put(&out, &head, sizeof head);
     HF_LIST_EACH (const struct chunk, c, &d->witness.chunks, in_list)
         if (c->last_index > after)
             select_records(c, stream_id, after, &out);

@@ -435,6 +435,7 @@ static int queue_call(struct hf_proxy *p, struct hf_link *link, enum hf_wire_kin
     if (!take_cell(p, &cell))
         return HF_E_BUSY;
     if (call->wants_mark && s->id == 0) {
+        /* The low bits keep the name from being 0, and tell the members whether to record its marks (witness.c). */
         s->id = hf_prng_next(&p->prng) << 2 | (hf_link_node_id(link) == 0 ? HF_PROXY_OTHER_SHARD : 1);
         put_record(&s->calls, RECORD_NAME, sizeof s->id);
         hf_buf_put_u64(&s->calls, s->id);
@@ -725,6 +726,7 @@ static bool is_banned(const struct hf_proxy *p, uint64_t stream_id)
     return false;
 }
 
+/* The stream may not have arrived yet, so ending it is not enough: its name stays banned for the term (R979). */
 bool hf_proxy_ban(struct hf_proxy_remote *asker, uint64_t stream_id, uint64_t term)
 {
     struct hf_proxy *p = asker->stream->p;
