@@ -161,7 +161,7 @@ PUBLIC = {
     "peer": "announce clones refusals shards",
     "consensus": "core voters zones",
     "members": "drain endpoints idle refusals",
-    "datadir": "ancestors configuration convert damaged identity offline ownership repairs",
+    "datadir": "ancestors configuration convert damaged identity offline ownership repairs sidefiles",
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
     "store": "bulk deletions hold items lease_keys long lost_triggers meter page_set page_sizes pages pause "

@@ -41,7 +41,7 @@ enum hf_raft_message_type {
     HF_MSG_DRAINED = 71,      /* the reply */
     HF_MSG_LINEAGE = 90,   /* u64 term that the sender leads (0 = it is a candidate), and its lineage; see lineage.c */
     HF_MSG_CONFLICT = 91,  /* u64 term, and the position of an entry that the leader lacks; see conflict.c */
-    HF_MSG_STOPS = 92,     /* repeated: u64 member, the position that it has reported, u8 is lifted; see stop.c */
+    HF_MSG_STOPS = 92,     /* any number of struct hf_stored_stop (datadir/sidefiles.h); see stop.c */
     HF_MSG_ANCESTORS = 96, /* the entries of datadir/ancestors.h; see members/supersede.c */
     HF_MSG_COMMITTED = 89, /* the position of the sender's last committed entry; see conflict.c */
     HF_MSG_REMOVED = 23,   /* u64 index of the committed configuration without the receiver */

@@ -5,13 +5,14 @@
  * installs a copy. It still campaigns, and follows any leader that has the entries.
  *
  * While it has no such leader, it is in conflict: it reports the entry to the others (stop.c), and nothing may replace
- * its data. The file `conflict` keeps that across restarts, after which the state may be behind the applied index. */
+ * its data. The file `conflict` keeps that across restarts, after which the state may be behind the applied index.
+ *
+ * Invariant: the entry of a conflict is durable here, and the conflict ends only under a leader that has it. */
 #include "consensus/internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#define FILE_NAME "conflict"
 /* A leader without a majority steps down within fewer election timeouts than this. */
 #define RIVAL_TIMEOUTS 3ull
 
@@ -25,6 +26,7 @@ static struct hf_position find_lacking(const struct hf_consensus *c, const struc
                                                                     : hf_lineage_find_reuse(&c->lineage, lineage);
 }
 
+/* Whether this node has committed another entry at that index. An uncommitted one may differ, as Raft allows. */
 static bool differs(const struct hf_consensus *c, struct hf_position theirs)
 {
     return theirs.index <= c->commit_index && hf_lineage_check(&c->lineage, theirs) == HF_ENTRY_LACKING;
@@ -77,15 +79,15 @@ static void send_claim(struct hf_consensus *c, uint64_t to, struct hf_position e
 
 static void begin_conflict(struct hf_consensus *c, uint64_t leader, struct hf_position entry)
 {
-    struct hf_buf buf = {0};
+    struct hf_stored_conflict stored;
 
+    HF_ASSERT(!c->conflict.is_active && entry.term != 0 && entry.index <= c->durable_index);
     c->conflict.is_active = true;
     c->conflict.entry = entry;
     c->conflict.applied_index = hf_consensus_stored_index(c); /* a start must find it in the journal */
-    hf_buf_put_u64(&buf, c->conflict.applied_index);
-    hf_position_put(&buf, entry);
-    hf_consensus_save_side(c, FILE_NAME, hf_buf_slice(&buf));
-    hf_buf_free(&buf);
+    hf_store_u64(stored.applied_index, c->conflict.applied_index);
+    hf_position_store(&stored.entry, entry);
+    hf_consensus_save_side(c, HF_CONFLICT_NAME, hf_slice(&stored, sizeof stored));
     report(c);
     hf_consensus_send_conflict(c, leader);
     c->leader_id = 0; /* its read indexes belong to another log */
@@ -100,7 +102,7 @@ void hf_consensus_end_conflict(struct hf_consensus *c)
     HF_LOG_INFO("consensus", "the leader has this node's entries again", "index=%" PRIu64, c->conflict.entry.index);
     c->conflict = (struct hf_conflict){.gauge = c->conflict.gauge};
     hf_gauge_set(c->conflict.gauge, 0);
-    hf_consensus_save_side(c, FILE_NAME, (struct hf_slice){0});
+    hf_consensus_save_side(c, HF_CONFLICT_NAME, (struct hf_slice){0});
 }
 
 bool hf_consensus_refuses_leader(struct hf_consensus *c, struct hf_other *o, uint64_t term,
@@ -109,7 +111,8 @@ bool hf_consensus_refuses_leader(struct hf_consensus *c, struct hf_other *o, uin
     struct hf_position lacking = {0};
     bool has_lineage = o->lineage_term == term;
 
-    /* R902: a deposed leader may lack committed entries, and the core's reply tells it the newer term. */
+    /* A deposed leader may lack committed entries without any fault, and the core's reply tells it the newer term
+     * (R902). A leader that was found to agree only appends during its term, so one check is enough. */
     if (term < c->raft.current_term || (term == o->agreed_term && !c->conflict.is_active) || c->has_failed)
         return false;
     if (has_lineage)
@@ -128,7 +131,7 @@ bool hf_consensus_refuses_leader(struct hf_consensus *c, struct hf_other *o, uin
         o->refused_since_ms = hf_consensus_now(c);
     }
     o->refused_term = term;
-    if (c->conflict.is_active || lacking.index > c->durable_index)
+    if (c->conflict.is_active || lacking.index > c->durable_index) /* a crash could still lose that entry here */
         return true;
     /* A node that has a working leader is not the one that was left behind, and the other leader soon steps down. If it
      * does not, the members have changed since the snapshot, and each side has a majority (R908). */
@@ -139,7 +142,8 @@ bool hf_consensus_refuses_leader(struct hf_consensus *c, struct hf_other *o, uin
     return true;
 }
 
-/* R903. The core denies a candidate with an older log itself, and its reply carries our term. */
+/* A reverted node can have the higher last term, so the core would elect it although it lacks committed entries (R903).
+ * The core denies a candidate with an older log itself, and its reply carries our term. */
 bool hf_consensus_refuses_candidate(const struct hf_consensus *c, const struct hf_other *o,
                                     const struct raft_request_vote *m)
 {
@@ -196,11 +200,12 @@ void hf_consensus_send_conflict(struct hf_consensus *c, uint64_t to)
 void hf_consensus_load_conflict(struct hf_consensus *c, bool has_identity)
 {
     struct hf_buf buf = {0};
-    int rc = hf_consensus_load_side(c, FILE_NAME, &buf);
+    int rc = hf_consensus_load_side(c, HF_CONFLICT_NAME, &buf);
     struct hf_reader in = hf_reader(hf_buf_slice(&buf));
+    const struct hf_stored_conflict *stored = (const void *)hf_reader_take(&in, sizeof *stored);
 
-    c->conflict.applied_index = hf_read_u64(&in);
-    c->conflict.entry = hf_position_read(&in);
+    c->conflict.applied_index = stored ? hf_load_u64(stored->applied_index) : 0;
+    c->conflict.entry = stored ? hf_position_load(&stored->entry) : (struct hf_position){0};
     c->conflict.is_active = has_identity ? rc == 0 && hf_reader_done(&in) : rc == HF_E_FOREIGN;
     if (has_identity && c->conflict.is_active)
         report(c);

@@ -4,6 +4,7 @@
 #define HF_CONSENSUS_INTERNAL_H
 
 #include "consensus/core.h"
+#include "datadir/sidefiles.h"
 
 /* The approximate size limit of an AppendEntries message. A larger entry is sent alone. */
 #define HF_APPEND_BYTES_MAX (1u << 20)
@@ -24,7 +25,7 @@
  * leader with a slow disk would collect entries in memory without limit (R1015). */
 #define HF_LEAD_BYTES_MAX (16u << 20)
 /* The size of an encoded struct hf_position, and that of the payload of a leader's first entry. */
-#define HF_POSITION_BYTES ((size_t)24)
+#define HF_POSITION_BYTES sizeof(struct hf_stored_position)
 #define HF_BARRIER_BYTES  8u
 
 /* driver.c */
@@ -75,6 +76,8 @@ int hf_consensus_load_side(const struct hf_consensus *c, const char *name, struc
 enum hf_verdict { HF_ENTRY_UNKNOWN, HF_ENTRY_PRESENT, HF_ENTRY_LACKING };
 void hf_position_put(struct hf_buf *out, struct hf_position p);
 struct hf_position hf_position_read(struct hf_reader *in);
+void hf_position_store(struct hf_stored_position *out, struct hf_position p);
+struct hf_position hf_position_load(const struct hf_stored_position *p);
 /* Returns term 0 for an index before the lineage. The last term has no end. */
 struct hf_position hf_lineage_find(const struct hf_buf *lineage, uint64_t index);
 enum hf_verdict hf_lineage_check(const struct hf_buf *lineage, struct hf_position p);

@@ -4,32 +4,44 @@
  * first entry of a leader contains a random number. Only that process has written the other entries of the term, so the
  * hash identifies them too. The lineage outlasts the journal, and can show that a copy of the state lacks an entry.
  *
- * It is a sequence of encoded positions, in memory, in the file `lineage` and in HF_MSG_LINEAGE. */
+ * It is a sequence of encoded positions, in memory, in the file `lineage` and in HF_MSG_LINEAGE.
+ * Invariant: its indexes and terms increase, and it omits no term after its first position. An entry thus belongs to
+ * the last position at or before its index. Only the oldest terms are dropped, and a check of their entries yields
+ * HF_ENTRY_UNKNOWN. A member's lineage is accepted only if it has that order. */
 #include "base/hash.h"
 #include "consensus/internal.h"
 
 #define FILE_NAME "lineage"
 #define TERMS_MAX 256u
 
+void hf_position_store(struct hf_stored_position *out, struct hf_position p)
+{
+    hf_store_u64(out->index, p.index);
+    hf_store_u64(out->term, p.term);
+    hf_store_u64(out->hash, p.hash);
+}
+
+struct hf_position hf_position_load(const struct hf_stored_position *p)
+{
+    return (struct hf_position){hf_load_u64(p->index), hf_load_u64(p->term), hf_load_u64(p->hash)};
+}
+
 void hf_position_put(struct hf_buf *out, struct hf_position p)
 {
-    hf_buf_put_u64(out, p.index);
-    hf_buf_put_u64(out, p.term);
-    hf_buf_put_u64(out, p.hash);
+    hf_position_store((void *)hf_buf_append(out, HF_POSITION_BYTES), p);
 }
 
 struct hf_position hf_position_read(struct hf_reader *in)
 {
-    uint64_t index = hf_read_u64(in), term = hf_read_u64(in);
+    const void *p = hf_reader_take(in, HF_POSITION_BYTES);
 
-    return (struct hf_position){index, term, hf_read_u64(in)};
+    return p ? hf_position_load(p) : (struct hf_position){0};
 }
 
 static struct hf_position start_at(const struct hf_buf *lineage, size_t offset)
 {
-    struct hf_reader in = hf_reader(hf_slice(lineage->data + offset, HF_POSITION_BYTES));
-
-    return hf_position_read(&in);
+    HF_ASSERT(offset + HF_POSITION_BYTES <= lineage->len);
+    return hf_position_load((const void *)(lineage->data + offset));
 }
 
 /* Returns the length of the part that describes the entries up to `index`. */
@@ -77,6 +89,7 @@ struct hf_position hf_lineage_find_reuse(const struct hf_buf *own, const struct 
     return (struct hf_position){0};
 }
 
+/* The seed is random for each process, so two leaders of one term write different numbers. */
 void hf_consensus_fill_barrier(const struct hf_consensus *c, struct hf_log_entry *e)
 {
     HF_ASSERT(e->type == HF_ENTRY_BARRIER && e->len == HF_BARRIER_BYTES);
@@ -99,9 +112,9 @@ static void add_entry(struct hf_buf *lineage, const struct hf_log_entry *e)
 
 void hf_consensus_note_entry(struct hf_consensus *c, const struct hf_log_entry *e)
 {
-    if (e->index <= c->marker.index) /* a start reads these too */
+    if (e->index <= c->marker.index) /* a start replays such entries, but the file describes them already */
         return;
-    c->lineage.len = length_up_to(&c->lineage, e->index - 1);
+    c->lineage.len = length_up_to(&c->lineage, e->index - 1); /* the entry may replace those of a former leader */
     add_entry(&c->lineage, e);
 }
 
@@ -119,6 +132,7 @@ void hf_consensus_load_lineage(struct hf_consensus *c)
     end_at(&c->lineage, &c->marker);
 }
 
+/* The journal may be cut at the marker, so the file must have the terms up to there. A start finds the later ones. */
 void hf_consensus_save_lineage(struct hf_consensus *c, const struct hf_marker *m)
 {
     if (m->term != c->lineage_saved_term)
@@ -126,6 +140,7 @@ void hf_consensus_save_lineage(struct hf_consensus *c, const struct hf_marker *m
     c->lineage_saved_term = m->term;
 }
 
+/* A copy replaces this node's log with that of the leader, and so its lineage too. */
 void hf_consensus_adopt_lineage(struct hf_consensus *c, const struct hf_marker *m)
 {
     const struct hf_other *leader = hf_consensus_other(c, c->leader_id);

@@ -4,10 +4,7 @@
  * Such a member is "excused" once its disk is low. The leader sends it heartbeats, but no entries and no copy, and it
  * still votes. To Raft this is message loss, so no decision here affects safety. The leader alone withholds entries, so
  * the member resumes without a message, and no consent outlasts a term. Every node evaluates the same rule, so that a
- * new leader begins with the right result.
- *
- *   HF_MSG_ROOM   u64 size of the sender's data, u8 flags (bit 0: the sender leads, and has excused the receiver),
- *                 u64 an index by which the last change of users or passwords was applied */
+ * new leader begins with the right result. */
 #include "consensus/internal.h"
 
 #include <inttypes.h>
@@ -27,6 +24,13 @@
 /* Disks often become low together. A node waits this long for the reports of the others before it disturbs clients. */
 #define GRACE_MS 300u
 #define ANY_STEP UINT_MAX
+
+/* HF_MSG_ROOM. A later release may append fields. */
+struct room_message {
+    uint8_t data_bytes[8];  /* the size of the sender's data */
+    uint8_t flags;          /* FLAG_EXCUSED: the sender leads, and has excused the receiver */
+    uint8_t users_index[8]; /* by which the last change of users or passwords was applied */
+};
 
 static bool is_voter(const struct hf_consensus *c, uint64_t id)
 {
@@ -124,12 +128,11 @@ uint64_t hf_consensus_find_disk(const struct hf_consensus *c, enum hf_disk_flags
 
 static void send_room(struct hf_consensus *c, const struct hf_other *o)
 {
-    struct hf_buf *buf = hf_consensus_message(c);
+    struct room_message m = {.flags = hf_consensus_is_leader(c) && o->room.excused_ms != 0 ? FLAG_EXCUSED : 0};
 
-    hf_buf_put_u64(buf, c->room.data_bytes);
-    hf_buf_put_u8(buf, hf_consensus_is_leader(c) && o->room.excused_ms != 0 ? FLAG_EXCUSED : 0);
-    hf_buf_put_u64(buf, c->room.users_index);
-    hf_consensus_send_note(c, o->id, HF_MSG_ROOM, hf_buf_slice(buf));
+    hf_store_u64(m.data_bytes, c->room.data_bytes);
+    hf_store_u64(m.users_index, c->room.users_index);
+    hf_consensus_send_note(c, o->id, HF_MSG_ROOM, hf_slice(&m, sizeof m));
 }
 
 void hf_consensus_send_room(struct hf_consensus *c, uint64_t to)
@@ -142,20 +145,17 @@ void hf_consensus_send_room(struct hf_consensus *c, uint64_t to)
 
 void hf_consensus_on_room(struct hf_consensus *c, uint64_t from, struct hf_slice payload)
 {
-    struct hf_reader r = hf_reader(payload);
-    uint64_t data_bytes = hf_read_u64(&r);
-    uint8_t flags = hf_read_u8(&r);
-    uint64_t users_index = hf_read_u64(&r);
+    const struct room_message *m = (const void *)payload.ptr;
     struct hf_other *o = hf_consensus_other(c, from);
 
-    if (r.failed || !o)
+    if (payload.len < sizeof *m || !o)
         return;
-    o->room.data_bytes = data_bytes;
+    o->room.data_bytes = hf_load_u64(m->data_bytes);
     if (from != hf_consensus_leader(c))
         return;
-    c->room.excused_until_ms = flags & FLAG_EXCUSED ? hf_consensus_now(c) + EXCUSE_VALID_MS : 0;
-    if (flags & FLAG_EXCUSED)
-        c->room.needed_index = users_index;
+    c->room.excused_until_ms = m->flags & FLAG_EXCUSED ? hf_consensus_now(c) + EXCUSE_VALID_MS : 0;
+    if (m->flags & FLAG_EXCUSED)
+        c->room.needed_index = hf_load_u64(m->users_index);
 }
 
 void hf_consensus_announce_users(struct hf_consensus *c, uint64_t index)
@@ -194,7 +194,7 @@ void hf_consensus_let_catch_up(struct hf_consensus *c)
         o->room.catch_up_index = c->commit_index;
 }
 
-/* R932: if the cluster's own data has filled the disk, only the entries that delete it can make room. A member whose
+/* If the cluster's own data has filled the disk, only the entries that delete it can make room (R932). A member whose
  * disk is critical receives them only if they are few. */
 static bool should_catch_up(const struct hf_consensus *c, struct hf_other *o)
 {

@@ -1,12 +1,10 @@
 /* sidefile.c: the small files that supplement the log: `lineage`, `conflict` and `write-stop`. Earlier releases and
  * their tools ignore them, so each begins with the incarnation and the store id, and is void after a recovery, a fork
- * or a rejoin. A node can run without them, and so a failed write does not stop it.
+ * or a rejoin. A node can run without them, and so a failed write does not stop it. One executor
+ * writes them in the order of the requests, so the last content of a file wins.
  *
  * The files that keep a node from starting again are written here too, without that beginning. */
 #include "consensus/internal.h"
-
-#define OWNER_BYTES    24u
-#define FILE_BYTES_MAX (64u << 10)
 
 struct side_write {
     struct hf_job job;
@@ -16,10 +14,10 @@ struct side_write {
     struct hf_buf bytes; /* empty = delete the file */
 };
 
-static void put_owner(const struct hf_consensus *c, uint8_t out[OWNER_BYTES])
+static void put_owner(const struct hf_consensus *c, struct hf_side_owner *out)
 {
-    memcpy(out, c->identity.incarnation, sizeof c->identity.incarnation);
-    hf_store_u64(out + sizeof c->identity.incarnation, c->identity.store_id);
+    memcpy(out->incarnation, c->identity.incarnation, sizeof out->incarnation);
+    hf_store_u64(out->store_id, c->identity.store_id);
 }
 
 static void run_write(struct hf_job *job)
@@ -60,10 +58,11 @@ void hf_consensus_save_file(struct hf_consensus *c, const char *name, struct hf_
 void hf_consensus_save_side(struct hf_consensus *c, const char *name, struct hf_slice content)
 {
     struct hf_buf bytes = {0};
-    uint8_t owner[OWNER_BYTES];
+    struct hf_side_owner owner;
 
-    put_owner(c, owner);
-    hf_buf_put(&bytes, owner, content.len != 0 ? sizeof owner : 0);
+    HF_ASSERT(sizeof owner + content.len <= HF_SIDE_BYTES_MAX); /* a start could not read it */
+    put_owner(c, &owner);
+    hf_buf_put(&bytes, &owner, content.len != 0 ? sizeof owner : 0);
     hf_buf_put(&bytes, content.ptr, content.len);
     hf_consensus_save_file(c, name, hf_buf_slice(&bytes), NULL);
     hf_buf_free(&bytes);
@@ -72,12 +71,13 @@ void hf_consensus_save_side(struct hf_consensus *c, const char *name, struct hf_
 int hf_consensus_load_side(const struct hf_consensus *c, const char *name, struct hf_buf *out)
 {
     char *path = hf_asprintf("%s/%s", c->dir, name);
-    uint8_t owner[OWNER_BYTES], *bytes = NULL;
+    struct hf_side_owner owner;
+    uint8_t *bytes = NULL;
     size_t n = 0;
-    int rc = hf_fs_read_small(c->env->fs, path, FILE_BYTES_MAX, &bytes, &n);
+    int rc = hf_fs_read_small(c->env->fs, path, HF_SIDE_BYTES_MAX, &bytes, &n);
 
-    put_owner(c, owner);
-    if (rc == 0 && (n <= sizeof owner || memcmp(bytes, owner, sizeof owner) != 0))
+    put_owner(c, &owner);
+    if (rc == 0 && (n <= sizeof owner || memcmp(bytes, &owner, sizeof owner) != 0))
         rc = HF_E_FOREIGN;
     if (rc == 0)
         hf_buf_put(out, bytes + sizeof owner, n - sizeof owner);

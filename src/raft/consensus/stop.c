@@ -5,15 +5,17 @@
  * verified reports and send them to each other once a second. A lifted report is kept, because its member repeats it.
  *
  * The report of a recovery is kept in the same way, and stops reads too (R961). No log has its entry, whose term is 0.
- * The hash identifies the recovered incarnation, so that lifting the report does not admit a later recovery. */
+ * The hash identifies the recovered incarnation, so that lifting the report does not admit a later recovery.
+ *
+ * Invariant: the state of a report only advances, from active to lifted (enum hf_stop_state). Members therefore reach
+ * the same table in any order of their messages, and a delayed message cannot renew a stop that was lifted. */
 #include "consensus/internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FILE_NAME "write-stop"
-
+/* The last term of a lineage has no end, so an entry beyond the log needs a test of its own. */
 static enum hf_verdict check(const struct hf_consensus *c, struct hf_position entry)
 {
     return entry.index > hf_consensus_last_index(c) ? HF_ENTRY_LACKING : hf_lineage_check(&c->lineage, entry);
@@ -28,6 +30,7 @@ uint64_t hf_consensus_stopped_by(const struct hf_consensus *c)
     return 0;
 }
 
+/* A sum does not depend on the order of the table, so all leaders derive the same number from the same reports. */
 uint64_t hf_consensus_accepted_loss(const struct hf_consensus *c)
 {
     uint64_t sum = 0;
@@ -56,15 +59,17 @@ void hf_consensus_describe_stop(const struct hf_consensus *c, char name[HF_NODE_
              name, name);
 }
 
-/* datadir/offline_look.c reads this form too. */
 static struct hf_buf *encode(struct hf_consensus *c)
 {
     struct hf_buf *buf = hf_consensus_message(c);
 
     for (const struct hf_stop *s = c->stops.items; s < c->stops.items + c->stops.n; s++) {
-        hf_buf_put_u64(buf, s->member);
-        hf_position_put(buf, s->entry);
-        hf_buf_put_u8(buf, s->needs_fence ? 2 : s->is_lifted);
+        struct hf_stored_stop *out = (void *)hf_buf_append(buf, sizeof *out);
+
+        HF_ASSERT(s->is_lifted || !s->needs_fence);
+        hf_store_u64(out->member, s->member);
+        hf_position_store(&out->entry, s->entry);
+        out->state = s->needs_fence ? HF_STOP_NEEDS_FENCE : s->is_lifted ? HF_STOP_LIFTED : HF_STOP_ACTIVE;
     }
     return buf;
 }
@@ -82,13 +87,14 @@ void hf_consensus_show_stop(struct hf_consensus *c)
 
 static void publish(struct hf_consensus *c)
 {
-    hf_consensus_save_side(c, FILE_NAME, hf_buf_slice(encode(c)));
+    hf_consensus_save_side(c, HF_STOPS_NAME, hf_buf_slice(encode(c)));
     for (uint32_t i = 0; i < c->n_others; i++)
         hf_consensus_send_stops(c, c->others[i].id);
     hf_consensus_show_stop(c);
 }
 
-/* Returns whether the report was news. In a full table, only a stop replaces a lifted report. */
+/* Returns whether the report was news. Several members may hear of one recovery, so such reports are equal regardless
+ * of the member. In a full table, an active report replaces the oldest lifted one, because only it protects data. */
 static bool merge(struct hf_consensus *c, const struct hf_stop *stop)
 {
     struct hf_stop *lifted = NULL;
@@ -119,16 +125,14 @@ static bool merge_all(struct hf_consensus *c, struct hf_slice bytes)
     struct hf_reader in = hf_reader(bytes);
     bool is_news = false;
 
-    while (!in.failed && !hf_reader_done(&in)) {
-        struct hf_stop s = {.member = hf_read_u64(&in)};
-        uint8_t lifted;
+    for (const struct hf_stored_stop *stored; (stored = (const void *)hf_reader_take(&in, sizeof *stored)) != NULL;) {
+        struct hf_stop s = {.member = hf_load_u64(stored->member),
+                            .entry = hf_position_load(&stored->entry),
+                            .is_lifted = stored->state != HF_STOP_ACTIVE,
+                            .needs_fence = stored->state == HF_STOP_NEEDS_FENCE};
 
-        s.entry = hf_position_read(&in);
-        lifted = hf_read_u8(&in);
-        s.is_lifted = lifted != 0;
-        s.needs_fence = lifted == 2;
-        /* The lineage is incomplete until the core has started. */
-        if (!in.failed && s.member != 0 && (!c->is_raft_open || check(c, s.entry) != HF_ENTRY_PRESENT))
+        /* A log that has the entry is not concerned, but the lineage is incomplete until the core has started. */
+        if (s.member != 0 && (!c->is_raft_open || check(c, s.entry) != HF_ENTRY_PRESENT))
             is_news |= merge(c, &s);
     }
     return is_news;
@@ -140,7 +144,8 @@ void hf_consensus_on_stops(struct hf_consensus *c, uint64_t from, struct hf_slic
         publish(c);
 }
 
-/* R904. The handshake has refused the nodes of other incarnations. */
+/* A false report would stop a sound cluster. So only the leader accepts one, from a configured member that knows no
+ * later term, and only if its own log lacks the entry (R904). The handshake has refused other incarnations. */
 void hf_consensus_on_conflict(struct hf_consensus *c, uint64_t from, struct hf_slice payload)
 {
     struct hf_reader in = hf_reader(payload);
@@ -178,6 +183,8 @@ bool hf_consensus_hears_of_recovery(struct hf_consensus *c, uint64_t from, const
     return true;
 }
 
+/* The operator accepts the loss of all reports that are known now. dispatch/history.c then makes the state skip the
+ * numbers that the lost entries may have issued. */
 bool hf_consensus_lift_stop(struct hf_consensus *c, char *reply, size_t size)
 {
     uint64_t member = hf_consensus_is_superseded(c) ? c->config.node_id : hf_consensus_stopped_by(c);
@@ -199,7 +206,7 @@ void hf_consensus_load_stops(struct hf_consensus *c)
 {
     struct hf_buf buf = {0};
 
-    if (hf_consensus_load_side(c, FILE_NAME, &buf) == 0)
+    if (hf_consensus_load_side(c, HF_STOPS_NAME, &buf) == 0)
         (void)merge_all(c, hf_buf_slice(&buf));
     hf_buf_free(&buf);
 }

@@ -1,6 +1,7 @@
 /* ancestors.c: see ancestors.h. */
 #include "datadir/ancestors.h"
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
 
@@ -14,9 +15,10 @@ int hf_ancestors_load(struct hf_fs *fs, const char *dir, const struct hf_identit
     size_t n = 0;
     int rc = hf_fs_read_small(fs, path, 2 * HF_ANCESTORS_BYTES_MAX, &bytes, &n);
 
+    HF_ASSERT(list->len == 0);
     hf_buf_put_u64(list, id->store_id);
-    if (rc == 0 && n % HF_ANCESTOR_BYTES == 8 && hf_load_u64(bytes) == id->store_id)
-        hf_buf_put(list, bytes + 8, n - 8);
+    if (rc == 0 && n % HF_ANCESTOR_BYTES == HF_ANCESTORS_START && hf_load_u64(bytes) == id->store_id)
+        hf_buf_put(list, bytes + HF_ANCESTORS_START, n - HF_ANCESTORS_START);
     if (rc != 0 && rc != HF_E_NOENT)
         snprintf(why, why_size,
                  "cannot read %s: %s. It records which nodes a recovery has superseded. Make it readable; "
@@ -29,17 +31,18 @@ int hf_ancestors_load(struct hf_fs *fs, const char *dir, const struct hf_identit
 
 bool hf_ancestors_have(const struct hf_buf *list, const uint8_t incarnation[16])
 {
-    for (size_t at = 8; at < list->len; at += HF_ANCESTOR_BYTES)
-        if (memcmp(list->data + at, incarnation, 16) == 0)
+    for (size_t at = HF_ANCESTORS_START; at < list->len; at += HF_ANCESTOR_BYTES)
+        if (memcmp(list->data + at, incarnation, HF_ANCESTOR_ID_BYTES) == 0)
             return true;
     return false;
 }
 
 bool hf_ancestors_add(struct hf_buf *list, const uint8_t incarnation[16])
 {
+    HF_ASSERT(list->len % HF_ANCESTOR_BYTES == HF_ANCESTORS_START);
     if (hf_ancestors_have(list, incarnation))
         return false;
-    hf_buf_put(list, incarnation, 16);
+    hf_buf_put(list, incarnation, HF_ANCESTOR_ID_BYTES);
     hf_buf_put_u8(list, 1);
     return true;
 }

@@ -8,7 +8,9 @@
 
 #define HF_ANCESTORS_NAME      "ancestors"
 #define HF_ANCESTORS_BYTES_MAX (64u << 10)
-#define HF_ANCESTOR_BYTES      17u
+#define HF_ANCESTORS_START     8u /* of the entries, after the store id */
+#define HF_ANCESTOR_ID_BYTES   16u
+#define HF_ANCESTOR_BYTES      (HF_ANCESTOR_ID_BYTES + 1)
 
 /* Fills the empty `list` in the form of the file. It has no entries if the file is missing or void. An unreadable
  * file is an error, because it may supersede a node (R968), but never HF_E_CORRUPT, which starts a repair. Blocks. */

@@ -3,13 +3,10 @@
 
 #include "base/mem.h"
 #include "datadir/damaged.h"
+#include "datadir/sidefiles.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-
-#define SIDE_BYTES_MAX   (64u << 10)
-#define SIDE_OWNER_BYTES 24u
-#define STOP_BYTES       33u /* one report in `write-stop`; its last byte says whether it was lifted */
 
 /* ---- the contents of a directory ------------------------------------------------------------------ */
 
@@ -38,13 +35,16 @@ static int read_side(struct hf_fs *fs, const struct hf_offline_found *f, const c
     char *path = hf_asprintf("%s/%s", f->dir, name);
     uint8_t *bytes = NULL;
     size_t n = 0;
-    int rc = f->is_there ? hf_fs_read_small(fs, path, SIDE_BYTES_MAX, &bytes, &n) : HF_E_NOENT;
+    int rc = f->is_there ? hf_fs_read_small(fs, path, HF_SIDE_BYTES_MAX, &bytes, &n) : HF_E_NOENT;
+    const struct hf_side_owner *owner = (const void *)bytes;
 
-    if (rc == 0 && (n < SIDE_OWNER_BYTES || (f->identity_rc == 0 && (memcmp(bytes, f->identity.incarnation, 16) != 0 ||
-                                                                     hf_load_u64(bytes + 16) != f->identity.store_id))))
+    if (rc == 0 &&
+        (n < sizeof *owner ||
+         (f->identity_rc == 0 && (memcmp(owner->incarnation, f->identity.incarnation, sizeof owner->incarnation) != 0 ||
+                                  hf_load_u64(owner->store_id) != f->identity.store_id))))
         rc = HF_E_NOENT;
     if (rc == 0)
-        hf_buf_put(out, bytes + SIDE_OWNER_BYTES, n - SIDE_OWNER_BYTES);
+        hf_buf_put(out, owner + 1, n - sizeof *owner);
     hf_free(bytes);
     hf_free(path);
     return rc;
@@ -55,16 +55,18 @@ static void find_conflict(struct hf_fs *fs, struct hf_offline_found *f)
 {
     struct hf_buf content = {0};
 
-    f->has_conflict = read_side(fs, f, "conflict", &content) != HF_E_NOENT;
-    f->conflict_index = content.len >= 8 ? hf_load_u64(content.data) : 0;
+    f->has_conflict = read_side(fs, f, HF_CONFLICT_NAME, &content) != HF_E_NOENT;
+    if (content.len >= sizeof(struct hf_stored_conflict))
+        f->conflict_index = hf_load_u64(((const struct hf_stored_conflict *)content.data)->applied_index);
     content.len = 0;
-    (void)read_side(fs, f, "write-stop", &content);
-    for (size_t at = 0; at + STOP_BYTES <= content.len; at += STOP_BYTES) {
-        bool is_active = content.data[at + STOP_BYTES - 1] == 0, has_term = hf_load_u64(content.data + at + 16) != 0;
+    (void)read_side(fs, f, HF_STOPS_NAME, &content);
+    for (size_t i = 0; i < content.len / sizeof(struct hf_stored_stop); i++) {
+        const struct hf_stored_stop *s = (const struct hf_stored_stop *)content.data + i;
+        bool is_active = s->state == HF_STOP_ACTIVE, has_term = hf_load_u64(s->entry.term) != 0;
 
         f->is_write_stopped |= is_active && has_term;
         if (is_active && !has_term)
-            f->recovered_by = hf_load_u64(content.data + at);
+            f->recovered_by = hf_load_u64(s->member);
     }
     hf_buf_free(&content);
 }

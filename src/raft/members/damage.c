@@ -23,7 +23,7 @@ bool hf_members_is_repair_enabled(const struct hf_consensus *c)
 {
     bool is_wanted = c->config.repair != NULL && (c->config.repair->is_enabled || c->membership->choosing.is_waiting);
 
-    /* R907: a node in conflict may have the last copy of acknowledged writes. */
+    /* A node in conflict may have the last copy of acknowledged writes (R907). */
     return is_wanted && !c->conflict.is_active;
 }
 

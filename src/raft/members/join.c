@@ -598,7 +598,7 @@ void hf_members_on_removed(struct hf_consensus *c, uint64_t index, const char *b
 
     if (c->membership->is_removed_told || !c->is_raft_open || c->identity.node_id == 0)
         return;
-    if (c->conflict.is_active) /* R907: an idle node deletes its data */
+    if (c->conflict.is_active) /* an idle node deletes its data, which may be the last copy (R907) */
         return;
     /* The sender's configuration may be older than ours: this node may have been added since. */
     if (self && self->role != RAFT_SPARE && index <= known)

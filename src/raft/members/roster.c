@@ -408,7 +408,7 @@ enum hf_joined_code hf_members_place_join(const struct hf_consensus *c, const ch
     const struct hf_map *map = map_of(c);
     uint32_t shard = HF_SHARD_NONE;
 
-    if (strcmp(other, HF_SURVIVOR_MARK) == 0) { /* R959: it deletes its data when it is admitted */
+    if (strcmp(other, HF_SURVIVOR_MARK) == 0) { /* admission deletes its data, which may still be needed (R959) */
         const struct hf_membership *m = c->membership;
 
         snprintf(a->text, sizeof a->text, "TRYAGAIN the recovered shard does not serve yet");

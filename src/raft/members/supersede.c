@@ -2,7 +2,8 @@
  *
  * Former members keep dialing the addresses that they know, and the refusal tells them. Any node may have such an
  * address by then, so members send each other their list of ancestors. consensus/stop.c keeps the report, and passes it
- * to the former members that cannot reach the recovered cluster. */
+ * to the former members that cannot reach the recovered cluster. Only a node whose incarnation is in that list is told,
+ * so a drill or an unrelated cluster never stops a live one. */
 #include "members/internal.h"
 
 #include "datadir/ancestors.h"
@@ -27,8 +28,10 @@ void hf_members_send_ancestors(const struct hf_consensus *c, struct hf_link *lin
 {
     const struct hf_buf *list = &c->membership->succession.ancestors;
 
-    if (link && list->len > 8 &&
-        hf_link_send(link, HF_MSG_ANCESTORS, true, &(struct hf_slice){list->data + 8, list->len - 8}, 1) == HF_E_BUSY)
+    if (link && list->len > HF_ANCESTORS_START &&
+        hf_link_send(link, HF_MSG_ANCESTORS, true,
+                     &(struct hf_slice){list->data + HF_ANCESTORS_START, list->len - HF_ANCESTORS_START},
+                     1) == HF_E_BUSY)
         hf_link_close(link); /* the next link begins with the list */
 }
 
@@ -63,7 +66,7 @@ uint64_t hf_members_last_ancestor(const struct hf_consensus *c)
 {
     const struct hf_buf *list = &c->membership->succession.ancestors;
 
-    return list->len > 8 ? hf_load_u64(list->data + list->len - HF_ANCESTOR_BYTES) : 0;
+    return list->len > HF_ANCESTORS_START ? hf_load_u64(list->data + list->len - HF_ANCESTOR_BYTES) : 0;
 }
 
 const char *hf_members_recovery_warning(const struct hf_consensus *c)

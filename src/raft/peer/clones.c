@@ -18,6 +18,12 @@
 #define TENURE_GAP_MS 10000u /* a process that has heard no member for this long loses its tenure */
 #define WARNING_MS    3600000u
 
+/* The payload of HF_FRAME_CHALLENGE and HF_FRAME_ALIVE. */
+struct pair {
+    uint8_t rival[8];     /* the process id of the newcomer */
+    uint8_t tenure_ms[8]; /* of the sender */
+};
+
 /* ---- this process ---------------------------------------------------------------------------------- */
 
 static uint64_t now_of(const struct hf_peers *p)
@@ -45,25 +51,24 @@ void hf_link_extend_tenure(const struct hf_link *link)
 
 static void send_pair(struct hf_link *link, uint8_t type, uint64_t rival)
 {
-    uint8_t bytes[16];
+    struct pair pair;
 
-    hf_store_u64(bytes, rival);
-    hf_store_u64(bytes + 8, hf_peers_tenure_ms(link->p));
-    hf_link_send_own(link, type, hf_slice(bytes, sizeof bytes));
+    hf_store_u64(pair.rival, rival);
+    hf_store_u64(pair.tenure_ms, hf_peers_tenure_ms(link->p));
+    hf_link_send_own(link, type, hf_slice(&pair, sizeof pair));
 }
 
 void hf_link_take_challenge(struct hf_link *link, const struct hf_frame_message *m)
 {
-    struct hf_reader in = hf_reader(m->payload);
-    uint64_t rival = hf_read_u64(&in), tenure_ms = hf_read_u64(&in);
+    const struct pair *pair = (const void *)m->payload.ptr;
 
-    if (!hf_reader_done(&in)) {
+    if (m->payload.len != sizeof *pair) {
         hf_peers_end_link(link, false, "malformed challenge");
     } else if (m->type == HF_FRAME_CHALLENGE) {
-        send_pair(link, HF_FRAME_ALIVE, rival);
+        send_pair(link, HF_FRAME_ALIVE, hf_load_u64(pair->rival));
     } else {
-        link->contest.outlived = rival;
-        link->contest.tenure_ms = tenure_ms;
+        link->contest.outlived = hf_load_u64(pair->rival);
+        link->contest.tenure_ms = hf_load_u64(pair->tenure_ms);
         link->contest.answered_ms = link->heard_ms;
     }
 }

@@ -14,6 +14,7 @@
 #define PROTOCOL_PROBES           4u
 #define PROTOCOL_ENDPOINTS        5u
 #define PROTOCOL_PROCESS          6u
+#define PROCESS_BYTES             (2 * sizeof(uint64_t)) /* what that adds: process_id and tenure_ms */
 
 const char *hf_endpoints_find(const struct hf_endpoints *list, uint8_t protocol)
 {
@@ -67,7 +68,7 @@ static uint16_t own_family(void)
 void hf_hello_put(struct hf_buf *out, const struct hf_hello *h)
 {
     size_t start = out->len, probes_bytes = h->protocol_max < PROTOCOL_PROBES ? 0 : 1 + 4 * (size_t)h->probes.n, len;
-    size_t bytes_max = HF_HELLO_BYTES_MAX - (h->protocol_max < PROTOCOL_PROCESS ? 0 : 16);
+    size_t bytes_max = HF_HELLO_BYTES_MAX - (h->protocol_max < PROTOCOL_PROCESS ? 0 : PROCESS_BYTES);
     const char *sentinel = hf_endpoints_find(&h->endpoints, HF_PROTOCOL_SENTINEL);
 
     hf_buf_put_u16(out, h->protocol_min | own_family());
