@@ -51,7 +51,7 @@ void hf_link_extend_tenure(const struct hf_link *link)
 
 static void send_pair(struct hf_link *link, uint8_t type, uint64_t rival)
 {
-    struct pair pair;
+    struct pair pair = {0};
 
     hf_store_u64(pair.rival, rival);
     hf_store_u64(pair.tenure_ms, hf_peers_tenure_ms(link->p));

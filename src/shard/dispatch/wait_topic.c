@@ -108,7 +108,7 @@ bool hf_hook_repeat(struct hf_dispatch_req *req, uint64_t segment)
 {
     struct hf_waiter *w = req->waiter;
 
-    HF_ASSERT(w != NULL && segment != 0);
+    HF_ASSERT(segment != 0 && w->state == AWAY); /* may_keep has given it a waiter */
     if (segment == w->missing_segment || hf_state_queued_index(w->d->state) == req->index)
         return false;
     w->missing_segment = segment;
