@@ -16,7 +16,6 @@ from extension import Program, environment, python, uri
 from extension_proxy import ABORTED, COUNT, FILL, INSERT, UNKNOWN, Proxy, new_database, new_tenant, single
 from harness import Cluster, at, free_ports, only_in_full, pause, run_tests, tool, wait_for
 from relay import Relay, Relays
-from releases import old_server
 from shards import Sharded
 
 SECRET = "a-secret-text"
@@ -136,12 +135,13 @@ def test_the_default_user_needs_its_password():
 
 
 def test_an_old_cluster_is_named():
-    with Cluster(1, binary=old_server(6)) as c, Program(c) as p:
-        refuses(p, "too old for the SQLite extension")
-    c = Cluster(2)
-    c.nodes[0].binary = old_server(6)
-    with c, Program(c) as p:
-        refuses(p, "feature level")
+    """The relay gives the node the commands of earlier releases."""
+    for is_changed_reply, text, replacement in (False, b"SQL.PAGES", b"SQL.OTHER"), (True, b"+CHECK ", b"+OTHER "):
+        with Relay(single().port) as relay, Program([relay]) as p:
+            relay.forward = lambda _, is_reply, data: \
+                data.replace(text, replacement) if is_reply == is_changed_reply else data
+            for _ in range(2):
+                refuses(p, "needs Holdfast 0.6.0 or later", uri(nodes="given"))
 
 
 def test_the_variables_mean_the_same_as_in_the_tool():

@@ -956,15 +956,45 @@ def test_members_are_not_used_without_the_id_or_for_one_node():
     assert "SHUTDOWN" not in first.received + stranger.received
 
 
+def test_a_release_before_the_floor_is_refused():
+    for release, nowait in ("0.4.0", False), ("0.5.0", True), ("0.6.0", True), ("0.10.0", True):
+        info = bulk(f"holdfast_version:{release}\r\nraft_state:leader\r\n")
+        for words in ("topic", "list"), ("member", "list"), ("status",), ("upgrade", "finalize"), ("cli", "GET", "k"):
+            server = Liar({"INFO": info, "INFO NOWAIT": info if nowait else bulk("")})
+            code, _, err = tool(words[0], "--server", server.address, *words[1:])
+            if release in ("0.4.0", "0.5.0") and words[0] != "cli":
+                assert code == 3 and err.count("\n") == 1, (release, words, code, err)
+                assert f"runs Holdfast {release}" in err and "upgrade all nodes to 0.6.0" in err, err
+                assert set(server.received) <= {"PING", "INFO", "INFO NOWAIT"}, server.received
+            else:
+                assert "runs Holdfast" not in err and code != 3, (release, words, code, err)
+        assert server.received == ["GET K"]
+
+
+def test_finalize_raises_a_cluster_of_the_previous_release_to_the_floor():
+    def resp(value):
+        if isinstance(value, dict):
+            value = [item for pair in value.items() for item in pair]
+        if isinstance(value, list):
+            return b"*%d\r\n" % len(value) + b"".join(map(resp, value))
+        return b":%d\r\n" % value if isinstance(value, int) else bulk(value)
+
+    server = Liar({"HF.ARCHIVE STATUS": resp([]), "HF.UPGRADE FINALIZE": resp(8)})
+    node = {"name": "a", "role": "voter", "connected": 1, "ready": 1, "level": 8, "address": server.address}
+    server.answers["HF.SHARD LIST"] = [
+        resp({"shards": [{"id": 0, "leader": "a", "level": level, "slots": "0-16383", "nodes": [node]}]})
+        for level in (7, 8)]
+    code, out, err = tool("upgrade", "finalize", "--yes", "--server", server.address)
+    assert code == 0 and "finalized; the cluster has feature level 8" in out and not err, (code, out, err)
+
+
 def test_tools_do_not_believe_everything():
-    older = b"*6\r\n$2\r\nid\r\n:1\r\n$5\r\nbytes\r\n:%d\r\n$5\r\nindex\r\n:7\r\n"
-    start = b"*8" + older[2:] + b"$10\r\nread-index\r\n:7\r\n"
+    start = b"*6\r\n$2\r\nid\r\n:1\r\n$5\r\nbytes\r\n:%d\r\n$5\r\nindex\r\n:7\r\n"
     with tempfile.TemporaryDirectory() as place:
         path = os.path.join(place, "b.zst")
         for answers, why in (({}, "cannot back up"),
                              ({"HF.BACKUP START": b"-ERR no\r\n"}, ": ERR no"),
                              ({"HF.BACKUP START": b"what?\r\n"}, "cannot back up"),
-                             ({"HF.BACKUP START": older % 9}, "unexpected reply"),
                              ({"HF.BACKUP START": start % 9}, "returned 2 bytes at offset 0 instead of 9"),
                              ({"HF.BACKUP START": start % 9, "HF.BACKUP READ": b"$3\r\nabc\r\n"}, "returned 3 bytes"),
                              ({"HF.BACKUP START": start % 9, "HF.BACKUP READ": b"-ERR gone\r\n"}, "ERR gone"),

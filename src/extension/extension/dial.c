@@ -13,10 +13,13 @@
 #define UNTRUSTED_MS 250u
 #define LIMIT_MIN_MS 100u
 #define PROGRAM_MAX  64 /* bytes of its name */
+#define UNSUPPORTED                                                                                                    \
+    "the SQLite extension needs Holdfast " HF_REACH_RELEASE_MIN                                                        \
+    " or later: upgrade all nodes, and use the extension of their release until then"
 
 /* ---- logging in ---------------------------------------------------------------------------------------- */
 
-enum step { STEP_AUTH, STEP_TENANT, STEP_NODES };
+enum step { STEP_AUTH, STEP_TENANT, STEP_HELP, STEP_NODES };
 
 static bool explain(const struct login *l, enum step step, const char *error, struct failure *f)
 {
@@ -33,9 +36,7 @@ static bool explain(const struct login *l, enum step step, const char *error, st
     if (holdfast_error_is(error, "NOAUTH"))
         return FAIL(f, HF_WIRE_DENIED, "NOAUTH a password is required; set HOLDFAST_PASSWORD");
     if (holdfast_error_is(error, "ERR unknown command"))
-        return FAIL(f, HF_WIRE_MISCONFIGURED,
-                    "the server is too old for the SQLite extension (it lacks SQL.PAGES); upgrade all nodes to "
-                    "Holdfast 0.5.0 or later");
+        return FAIL(f, HF_WIRE_MISCONFIGURED, UNSUPPORTED);
     if (step == STEP_AUTH) /* an error may quote the arguments */
         return FAIL(f, HF_WIRE_DENIED, "the login has failed: %.*s", (int)strcspn(error, "'`\""), error);
     if (step == STEP_TENANT)
@@ -54,7 +55,17 @@ static bool await_step(struct pooled *p, enum step step, struct received *reply,
         return false;
     error = received_error(reply);
     return !error || (step == STEP_AUTH && !*p->login->user && strstr(error, HF_REACH_NO_PASSWORD)) ||
-           explain(p->login, step, error, f);
+           (step == STEP_HELP && holdfast_error_is(error, "NOPERM")) || explain(p->login, step, error, f);
+}
+
+/* The user of a program may run little more than SQL.PAGES, and a refused INFO would appear in the ACL log. The
+ * subcommand CHECK therefore identifies the release: HF_REACH_RELEASE_MIN has introduced it. */
+static bool check_release(const struct hf_answer *help, struct failure *f)
+{
+    for (size_t i = 0; i < hf_answer_count(help); i++)
+        if (hf_has_prefix_str(hf_answer_at(help, i)->bytes, "CHECK "))
+            return true;
+    return help->kind == HF_ANSWER_ERROR || FAIL(f, HF_WIRE_MISCONFIGURED, UNSUPPORTED);
 }
 
 /* For CLIENT LIST, which allows only visible ASCII. Unlike CLIENT SETNAME, HELLO needs no permission. */
@@ -75,18 +86,24 @@ static bool greet(const struct dial *d, struct pooled *p, uint64_t limit_ms, str
 {
     const struct login *l = d->login;
     struct received reply = {0};
-    bool ok;
+    bool ok, is_first;
 
+    client_lock();
+    is_first = !*l->cluster->id;
+    client_unlock();
     if (*l->user)
         channel_queue(&p->channel, WORDS(W("AUTH"), W(l->user), W(l->password)));
     else if (*l->password)
         channel_queue(&p->channel, WORDS(W("AUTH"), W(l->password)));
     if (*l->tenant)
         channel_queue(&p->channel, WORDS(W("HF.TENANT"), W("USE"), W(l->tenant)));
+    if (is_first)
+        channel_queue(&p->channel, WORDS(W("SQL.PAGES"), W("HELP")));
     channel_queue(&p->channel, WORDS(W("SQL.PAGES"), W("NODES"), W(d->database)));
     queue_name(&p->channel);
     ok = (!(*l->user || *l->password) || await_step(p, STEP_AUTH, &reply, limit_ms, f)) &&
          (!*l->tenant || await_step(p, STEP_TENANT, &reply, limit_ms, f)) &&
+         (!is_first || (await_step(p, STEP_HELP, &reply, limit_ms, f) && check_release(reply.answer, f))) &&
          await_step(p, STEP_NODES, &reply, limit_ms, f);
     client_lock();
     ok = ok && cluster_learn(l->cluster, p->node, d->key, reply.answer, f);

@@ -14,6 +14,8 @@
 #define HF_REACH_PORT_DEFAULT   "7379"
 #define HF_REACH_SERVER_DEFAULT HF_REACH_HOST_DEFAULT ":" HF_REACH_PORT_DEFAULT
 
+#define HF_REACH_RELEASE_MIN "0.6.0" /* of the servers that the tool and the extension accept */
+
 #define HF_REACH_TIMEOUT_MS     30000u
 #define HF_REACH_TIMEOUT_MS_MAX 86400000u
 #define HF_REACH_CONNECT_MS     2000u /* a failing server must not delay the search for a working one */

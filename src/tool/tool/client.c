@@ -114,19 +114,51 @@ static bool no_answer(struct hf_tool *tool)
     return false;
 }
 
+/* Returns NULL if the connection is unusable. The release stays unknown for a user who may not run INFO. */
+static redisReply *ask_info(struct hf_tool *tool, const char *command)
+{
+    struct hf_tool_client *c = &tool->client;
+    redisReply *info = redisCommand(tool->link, command);
+
+    if (!info)
+        no_answer(tool);
+    else if (hf_tool_is_error(info, NULL) &&
+             (strstr(info->str, HF_REACH_NEEDS_TLS) || strstr(info->str, HF_REACH_IS_FULL)))
+        SET_WHY(tool, "%s: %s", tool->link_server, info->str);
+    else if (c->takes_any_server || hf_info_check_release(info, tool->link_server, c->why, sizeof c->why))
+        return info;
+    freeReplyObject(info);
+    return NULL;
+}
+
+/* An operator must reach a node that an entry stalls, and only the section nowait is answered then. A server without
+ * that section returns nothing. */
+static bool check_release(struct hf_tool *tool)
+{
+    redisReply *info = ask_info(tool, "INFO nowait");
+    bool is_usable;
+
+    if (info && info->type == REDIS_REPLY_STRING && info->len == 0) {
+        freeReplyObject(info);
+        info = ask_info(tool, "INFO server");
+    }
+    is_usable = info != NULL;
+    freeReplyObject(info);
+    return is_usable;
+}
+
 /* The ID stays unknown with Redis, for a user who may not run INFO, and at a node that has not joined a cluster. */
 static bool check_cluster(struct hf_tool *tool)
 {
     char *known = tool->client.cluster, id[sizeof tool->client.cluster] = "";
-    redisReply *info = redisCommand(tool->link, "INFO raft");
+    redisReply *info = ask_info(tool, "INFO raft server");
     bool is_usable = false;
 
     if (!info)
-        return no_answer(tool);
+        return false;
     if (info->type == REDIS_REPLY_STRING)
         hf_info_text(info, "raft_cluster_id", id, sizeof id);
-    if (hf_tool_is_error(info, NULL) &&
-        (*known || strstr(info->str, HF_REACH_NEEDS_TLS) || strstr(info->str, HF_REACH_IS_FULL)))
+    if (*known && hf_tool_is_error(info, NULL))
         SET_WHY(tool, "%s: %s", tool->link_server, info->str);
     else if (*known && strcmp(id, known) != 0)
         SET_WHY(tool, "%s is not a node of the same cluster", tool->link_server);
@@ -173,10 +205,11 @@ void hf_tool_allow_long_replies(struct hf_tool *tool, uint32_t seconds)
 static bool set_up(struct hf_tool *tool, bool probes)
 {
     struct hf_tool_client *c = &tool->client;
+    bool needs_release = !c->has_connected && !c->takes_any_server;
 
     c->selected = 0;
     if (tool->link && (!probes || hf_tool_is_alive(tool, tool->link) || no_answer(tool)) &&
-        (!c->checks_cluster || (check_cluster(tool) && learn_members(tool))) &&
+        (c->checks_cluster ? check_cluster(tool) && learn_members(tool) : !needs_release || check_release(tool)) &&
         hf_tool_bind_tenant(tool, tool->link, c->why, sizeof c->why) && (!c->prepare || c->prepare(c->data))) {
         hf_tool_allow_long_replies(tool, c->long_reply_s);
         return c->has_connected = true;

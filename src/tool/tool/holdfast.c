@@ -183,6 +183,7 @@ int main(int argc, char **argv)
             tool.root_only = subcommands[k].scope == TENANT ? NULL : name;
             if (tool.root_only && hf_tool_refuses_tenant(&tool, name))
                 return HF_TOOL_USAGE;
+            tool.client.takes_any_server = subcommands[k].run == hf_tool_cli || subcommands[k].run == hf_tool_bench;
             if (subcommands[k].run == hf_tool_exec)
                 signal(SIGPIPE, inherited);
             code = subcommands[k].run(&tool, argc - i + 1, argv + i - 1);

@@ -2,6 +2,7 @@
 #include "tool/info.h"
 
 #include "base/util.h"
+#include "reach/reach.h"
 
 #include <string.h>
 
@@ -34,6 +35,20 @@ void hf_info_text(const redisReply *info, const char *name, char *out, size_t ca
 bool hf_info_is_of_tenant(const redisReply *info)
 {
     return info->type == REDIS_REPLY_STRING && hf_info_field(info, "tenant").len != 0;
+}
+
+bool hf_info_check_release(const redisReply *info, const char *server, char *why, size_t why_size)
+{
+    char release[32];
+
+    hf_info_text(info, "holdfast_version", release, sizeof release);
+    if (!*release || strverscmp(release, HF_REACH_RELEASE_MIN) >= 0)
+        return true;
+    snprintf(why, why_size,
+             "%s runs Holdfast %s, which this tool does not support: first upgrade all nodes to " HF_REACH_RELEASE_MIN
+             ", and use the tool of their release until then",
+             server, release);
+    return false;
 }
 
 const char *hf_info_problem(const redisReply *info)

@@ -10,6 +10,8 @@ struct hf_slice hf_info_field(const redisReply *info, const char *name);
 uint64_t hf_info_number(const redisReply *info, const char *name);
 void hf_info_text(const redisReply *info, const char *name, char *out, size_t cap);
 bool hf_info_is_of_tenant(const redisReply *info);
+/* Returns false and fills `why` if the reply names a release of Holdfast before HF_REACH_RELEASE_MIN. */
+bool hf_info_check_release(const redisReply *info, const char *server, char *why, size_t why_size);
 /* Returns the reason why a reply lacks the state of the node. */
 const char *hf_info_problem(const redisReply *info);
 

@@ -60,7 +60,7 @@ struct node {
     char state[32];         /* leader, follower, candidate, unavailable; or why there is no answer */
     char cluster_id[128], version[32], name[80], zone[80], member_role[16], problem[2400], warning[640];
     char refusals[REFUSALS_MAX][512];
-    char sqlite_version[16], digest[40], last_summary[768], archive_error[768];
+    char sqlite_version[16], last_summary[768], archive_error[768];
     struct fault fault, last_fault;
     struct stall stall;
     uint64_t n_repairs;
@@ -177,7 +177,7 @@ static bool read_peer(const redisReply *info, unsigned i, struct node *out, bool
     part(line, "address", out->peer_address, sizeof out->peer_address);
     part(line, "role", out->member_role, sizeof out->member_role);
     snprintf(name, sizeof name, "member%" PRIu64, out->id);
-    line = hf_info_field(info, name); /* not told by the first release */
+    line = hf_info_field(info, name);
     part(line, "name", out->name, sizeof out->name);
     part(line, "zone", out->zone, sizeof out->zone);
     part(line, "client_address", out->address, sizeof out->address);
@@ -244,7 +244,7 @@ static bool has_reply_soon(const redisContext *link)
 }
 
 /* Runs a command that waits for the state thread. If an entry stalls that, it returns NULL, sets *brief to the reply to
- * INFO nowait, and replaces *link. Releases before 0.5.0 do not have that section, and are waited for. */
+ * INFO nowait, and replaces *link. */
 static redisReply *ask_state(const struct hf_tool *tool, const struct node *node, redisContext **link,
                              const char *command, redisReply **brief)
 {
@@ -281,6 +281,14 @@ static redisReply *ask_state(const struct hf_tool *tool, const struct node *node
     return redisGetReply(*link, &reply) == REDIS_OK ? reply : NULL;
 }
 
+static bool is_of_a_node(const redisReply *info, const char *address, char *why, size_t why_size)
+{
+    if (info->type == REDIS_REPLY_STRING && hf_info_field(info, "raft_state").len != 0)
+        return hf_info_check_release(info, address, why, why_size);
+    snprintf(why, why_size, "%s: %s", address, hf_info_problem(info));
+    return false;
+}
+
 static redisReply *ask(const struct hf_tool *tool, struct survey *s, struct node *node)
 {
     char why[512];
@@ -294,14 +302,14 @@ static redisReply *ask(const struct hf_tool *tool, struct survey *s, struct node
     }
     if (hf_tool_is_alive(tool, link)) {
         redisSetTimeout(link, (struct timeval){.tv_sec = INFO_TIMEOUT_S});
-        info = ask_state(tool, node, &link, "INFO default raft", &brief); /* only a named section has the digest */
+        info = ask_state(tool, node, &link, "INFO", &brief);
         info = info ? info : brief;
     }
     if (!info) {
         hf_tool_error("no answer from %s: %s", node->address, hf_tool_trouble(link));
         snprintf(node->state, sizeof node->state, "no answer");
-    } else if (info->type != REDIS_REPLY_STRING || hf_info_field(info, "raft_state").len == 0) {
-        hf_tool_error("%s: %s", node->address, hf_info_problem(info));
+    } else if (!is_of_a_node(info, node->address, why, sizeof why)) {
+        hf_tool_error("%s", why);
         snprintf(node->state, sizeof node->state, "error");
         freeReplyObject(info);
         info = NULL;
@@ -383,7 +391,7 @@ static void read_reported_faults(struct survey *s, const redisReply *info)
     }
 }
 
-/* A member that is down or runs release 0.3.0 may have announced its version to another one. */
+/* A member that is down may have announced its version to another one. */
 static void read_reported_versions(struct survey *s, const redisReply *info)
 {
     for (struct node *node = s->nodes; node < s->nodes + s->n; node++) {
@@ -392,22 +400,6 @@ static void read_reported_versions(struct survey *s, const redisReply *info)
         snprintf(name, sizeof name, "member%" PRIu64, node->id);
         if (!*node->sqlite_version)
             part(hf_info_field(info, name), "sqlite_version", node->sqlite_version, sizeof node->sqlite_version);
-    }
-}
-
-/* Older releases do not compare their states. A difference is visible here if two nodes are at the same index. */
-static void compare_old_nodes(struct survey *s)
-{
-    for (struct node *old = s->nodes; old < s->nodes + s->n; old++) {
-        if (*old->fault.status || !*old->digest || *old->problem)
-            continue;
-        for (const struct node *other = s->nodes; other < s->nodes + s->n; other++)
-            if (*other->digest && !is_fault(other->fault.status) && other->applied_index == old->applied_index &&
-                strcmp(other->cluster_id, old->cluster_id) == 0 && strcmp(other->digest, old->digest) != 0)
-                snprintf(old->problem, sizeof old->problem,
-                         "replicas differ: the state differs from that of node %s at or before index %" PRIu64
-                         "; this release does not compare states: upgrade the node",
-                         HF_NODE_LABEL(other->id), other->applied_index);
     }
 }
 
@@ -459,7 +451,6 @@ static void read_info(struct node *node, const redisReply *info)
         snprintf(field, sizeof field, "raft_refusal%u", i);
         hf_info_text(info, field, node->refusals[i], sizeof node->refusals[i]);
     }
-    hf_info_text(info, "raft_digest", node->digest, sizeof node->digest);
     hf_info_text(info, "integrity_last_summary", node->last_summary, sizeof node->last_summary);
     hf_info_text(info, "archive_node_error", node->archive_error, sizeof node->archive_error);
     read_fault(info, "integrity", &node->fault);
@@ -470,10 +461,8 @@ static void read_info(struct node *node, const redisReply *info)
     node->level = hf_info_number(info, "feature_level");
     node->level_max = hf_info_number(info, "feature_level_max");
     node->level_supported = hf_info_number(info, "feature_level_supported");
-    if (node->level_supported == 0) /* releases without a hold */
-        node->level_supported = node->level_max;
     node->is_held = hf_info_number(info, "upgrade_held") != 0;
-    if (!hf_parse_int64(hf_info_field(info, "clock_ahead_ms"), &node->clock_ahead_ms)) /* not told by older releases */
+    if (!hf_parse_int64(hf_info_field(info, "clock_ahead_ms"), &node->clock_ahead_ms))
         node->clock_ahead_ms = 0;
     read_copies(node, info);
     read_stall(node, info);
@@ -527,7 +516,6 @@ static void survey_nodes(struct hf_tool *tool, struct survey *s)
     hf_names_reset();
     for (uint32_t i = 0; i < s->n; i++)
         hf_names_set(s->nodes[i].id, s->nodes[i].name);
-    compare_old_nodes(s);
     for (uint32_t i = 0; i < s->n && s->leader; i++)
         if (s->nodes[i].is_answering && s->nodes[i].applied_index < s->leader->commit_index)
             s->nodes[i].lag = s->leader->commit_index - s->nodes[i].applied_index;
@@ -768,7 +756,7 @@ static void report_site(const struct survey *s, struct hf_buf *json)
     hf_site_report(&site, json);
 }
 
-/* Returns a held node of the newest release, or NULL. A node of an earlier release reports no hold at its own level,
+/* Returns a held node of the newest release, or NULL. A node of the previous release reports no hold at its own level,
  * and a follower that lags may report one that has ended. */
 static const struct node *find_held(const struct survey *s)
 {

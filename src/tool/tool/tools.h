@@ -51,11 +51,12 @@ struct hf_tool_local {
 /* The state of the client; see client.h. */
 struct hf_tool_client {
     /* Set by the caller. */
-    uint64_t database;    /* in which requests run */
-    uint64_t patience_ms; /* how long the cluster may be unavailable; 0 = timeout_ms */
-    bool is_pinned;       /* use only the given servers, and no other members */
-    bool is_quiet;        /* do not report an outage */
-    bool checks_cluster;  /* compare the cluster's ID on each connection; hf_tool_open sets this */
+    uint64_t database;     /* in which requests run */
+    uint64_t patience_ms;  /* how long the cluster may be unavailable; 0 = timeout_ms */
+    bool is_pinned;        /* use only the given servers, and no other members */
+    bool is_quiet;         /* do not report an outage */
+    bool checks_cluster;   /* compare the cluster's ID on each connection; hf_tool_open sets this */
+    bool takes_any_server; /* do not check the release: the subcommand works with any server of the Redis protocol */
     /* Runs on each new connection, unless it is NULL. It refuses the connection by filling `why` and returning false.
      */
     bool (*prepare)(void *data);
@@ -152,8 +153,8 @@ void hf_tool_read_variables(struct hf_tool *tool);
  * returns NULL and fills `why`. */
 redisContext *hf_tool_connect(const struct hf_tool *tool, const char *server, uint64_t timeout_ms, char *why,
                               size_t why_size);
-/* Connects to the first of tool->servers that answers or, if no server was given, to a neighbour. On failure, prints
- * one error for each server and returns false. */
+/* Connects to the first of tool->servers that answers or, if no server was given, to a neighbour. It refuses a
+ * release before HF_REACH_RELEASE_MIN. On failure, prints one error for each server and returns false. */
 bool hf_tool_connect_any(struct hf_tool *tool);
 /* For use when the default node does not answer: connects to another local node of the same cluster, stores its address
  * in tool->neighbour and reports it on stderr. Returns NULL if there is none. */

@@ -54,6 +54,24 @@ static uint32_t next_shard(const struct upgrade *u)
     return HF_SHARD_NONE;
 }
 
+/* A cluster below the floor must reach it with the previous release, because later ones do not serve there. Otherwise
+ * the goal is the highest level that is known here, since the cluster may be newer than this tool. */
+static uint32_t choose_level(const struct hf_listing *l)
+{
+    uint32_t level = HF_LEVEL_MAX;
+    bool is_below_floor = false;
+
+    for (uint32_t k = 0; k < l->n_shards; k++)
+        is_below_floor |= *l->shards[k].leader && l->shards[k].level < HF_LEVEL_FLOOR;
+    for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++) {
+        if (is_member(n) && is_below_floor && n->level != 0 && n->level <= HF_LEVEL_FLOOR)
+            return HF_LEVEL_FLOOR;
+        if (is_member(n) && n->level > level)
+            level = n->level;
+    }
+    return level;
+}
+
 /* Replaces the listing. Returns the exit code, and has printed any error. */
 static int list(struct upgrade *u)
 {
@@ -72,11 +90,10 @@ static int list(struct upgrade *u)
     hf_tool_request_free(&r);
     if (!l)
         return code;
+    if (!u->listing)
+        u->level = choose_level(l);
     hf_free(u->listing);
     u->listing = l;
-    for (uint32_t i = 0; i < l->n_nodes; i++) /* the cluster may be newer than this tool */
-        if (is_member(&l->nodes[i]) && l->nodes[i].level > u->level)
-            u->level = l->nodes[i].level;
     for (uint32_t k = 0; k < l->n_shards; k++)
         u->has_begun |= l->shards[k].level >= u->level;
     return code;
@@ -361,8 +378,10 @@ static int finalize(struct upgrade *u, bool is_sure)
     if (is_held) {
         if (!are_all_upgraded(u))
             return fail(u, HF_TOOL_FAILED);
-        warn_of_losses(u);
-        warn_of_scripts(u);
+        if (u->level > HF_LEVEL_FLOOR) {
+            warn_of_losses(u);
+            warn_of_scripts(u);
+        }
         if ((!is_sure &&
              !hf_tool_confirm("Afterwards, no node can return to the previous release. Type yes:", "yes")) ||
             (!u->has_begun && !complete_archive(u)))
@@ -379,7 +398,7 @@ static int finalize(struct upgrade *u, bool is_sure)
 
 int hf_tool_upgrade(struct hf_tool *tool, int argc, char **argv)
 {
-    struct upgrade u = {.tool = tool, .level = HF_LEVEL_MAX};
+    struct upgrade u = {.tool = tool};
     bool is_sure = false;
     const struct hf_option options[] = {{"--yes", .flag = &is_sure}, {0}};
     const char *action = NULL;
