@@ -112,7 +112,7 @@ def test_each_event_is_a_line():
         admin.call("HF.TXN", "IF", "1", "EXISTS", "k", "THEN", "1", "1", "FLUSHDB")
         watch.expect(other, "flush", "unknown", is_logged=True, before=before, command="flushdb", reason="hf.txn")
 
-        backup = near.call("HF.BACKUP", "START")
+        backup = near.call("HF.BACKUP", "START", "RECORDS", "NONE")
         line = watch.expect(leader, "backup", is_logged=True, command="hf.backup|start")
         assert line["index"] == backup[backup.index(b"index") + 1], (backup, line)
         near.call("HF.BACKUP", "END", backup[backup.index(b"id") + 1])

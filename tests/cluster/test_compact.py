@@ -213,7 +213,7 @@ def test_r63_no_file_has_deleted_data_after_compact():
             for name in ("damaged-1.db", "damaged-1.db-wal"):  # as a repair keeps them
                 with open(os.path.join(node.dir, name), "w", encoding="ascii") as f:
                     f.write(secret("aside", 0, 100))
-        backup = leader.call("HF.BACKUP", "START")
+        backup = leader.call("HF.BACKUP", "START", "RECORDS", "NONE")
         write_all(leader, deletes)
         for node in c.nodes:
             found = secrets_in(node.dir)

@@ -64,7 +64,7 @@ def backup(c, *options):
 
 def backup_by_command(node):
     conn = node.conn()
-    reply = conn.call("HF.BACKUP", "START")
+    reply = conn.call("HF.BACKUP", "START", "RECORDS", "NONE")
     copy = dict(zip(reply[::2], reply[1::2]))
     content = b""
     while len(content) < copy[b"bytes"]:

@@ -10,7 +10,7 @@ import tempfile
 
 import tiers
 from clusters import ShimCluster
-from harness import Cluster, ReplyError, at, run_tests, tool, wait_for
+from harness import Cluster, at, run_tests, tool, wait_for
 from node_files import check, overwrite, read, unpack
 from operations import SMALL_JOURNAL
 from replies import write_all
@@ -98,11 +98,6 @@ def test_backup_has_the_records():
         node = c.node(1)
         fill(c)
         expected = segments(topics_dir(node))
-        try:
-            node.call("HF.BACKUP", "START")
-            raise AssertionError("a client that does not know of records got the database alone")
-        except ReplyError as e:
-            assert "RECORDS" in str(e)
         path, result = back_up(c)
         assert result["records"] == "all" and result["record_bytes"] == sum(map(len, expected.values())), result
         assert tool("backup", "verify", path)[0] == 0

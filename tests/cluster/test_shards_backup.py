@@ -29,7 +29,7 @@ def test_a_copy_of_one_shard_is_refused():
     c = two_shards()
     out = os.path.join(c.dir, "refused")
     for node in c.up():
-        assert "several shards" in error_of(node.conn(), "HF.BACKUP", "START", "STALE")
+        assert "several shards" in error_of(node.conn(), "HF.BACKUP", "START", "STALE", "RECORDS", "ALL")
         for words in ("backup", "--stale", "--out"), ("export", "--stale", "--rdb"), ("export", "--out"):
             refuse("several shards", *words, out, *at(node))
     assert not [name for name in os.listdir(c.dir) if name.startswith("refused")]
@@ -257,14 +257,14 @@ def test_files_that_do_not_belong_together_are_refused():
 def test_a_node_keeps_only_the_point_for_which_it_is_prepared():
     c = two_shards()
     first = c.nodes[0]
-    assert "not kept" in error_of(first.conn(), "HF.BACKUP", "POINT", "START", 16)
+    assert "not kept" in error_of(first.conn(), "HF.BACKUP", "POINT", "START", 16, "RECORDS", "ALL")
     assert first.call("HF.BACKUP", "POINT", "PREPARE", 17) == "OK"
     assert "another backup" in error_of(first.conn(), "HF.BACKUP", "POINT", "PREPARE", 18)
     for shards in [], [2], [0, 1], [64], [-1], ["x"]:
         assert error_of(first.conn(), "HF.BACKUP", "POINT", "MAKE", 17, "WITHOUT", *shards).startswith("ERR")
     first.call("HF.BACKUP", "POINT", "CANCEL", 17)
     assert first.call("HF.BACKUP", "POINT", "MAKE", 17) == "OK"
-    assert "not kept" in error_of(first.conn(), "HF.BACKUP", "POINT", "START", 17)
+    assert "not kept" in error_of(first.conn(), "HF.BACKUP", "POINT", "START", 17, "RECORDS", "ALL")
 
 
 def test_a_backup_needs_all_shards():

@@ -238,8 +238,11 @@ static void operate_backup_start(struct hf_operation *op, const struct hf_operat
 
     if ((args->n == 4 || (args->n == 5 && hf_arg_is(args, 4, "whole"))) && hf_arg_is(args, 2, "tenant"))
         ops->backup_start_tenant(ops->data, op, args->at[3], args->n == 5);
-    else if (args->n != i && records == HF_BACKUP_UNSPECIFIED)
-        refuse(op, "ERR syntax error: HF.BACKUP START [STALE] [RECORDS NONE|LOCAL|ALL]");
+    else if (args->n == i) /* such a client would save the database without the records of topics */
+        refuse(op, "ERR this holdfast tool is too old: install the one of the server's release. Other programs must "
+                   "add RECORDS NONE|LOCAL|ALL");
+    else if (records == HF_BACKUP_UNSPECIFIED)
+        refuse(op, "ERR syntax error: HF.BACKUP START [STALE] RECORDS NONE|LOCAL|ALL");
     else
         ops->backup_start(ops->data, op, is_stale, records);
 }
@@ -304,8 +307,9 @@ static void operate_backup_point(struct hf_operation *op, const struct hf_operat
 
     while (what != HF_BACKUP_POINT_CANCEL && !hf_arg_is(args, 2, steps[what]))
         what++;
-    if (!hf_arg_is(args, 2, steps[what]) || (args->n != 4 && records == HF_BACKUP_UNSPECIFIED && without == 0))
-        refuse(op, "ERR syntax error: HF.BACKUP POINT PREPARE|MAKE|CANCEL id, or START id [RECORDS NONE|LOCAL|ALL]");
+    if (!hf_arg_is(args, 2, steps[what]) ||
+        (what == HF_BACKUP_POINT_START ? records == HF_BACKUP_UNSPECIFIED : args->n != 4 && without == 0))
+        refuse(op, "ERR syntax error: HF.BACKUP POINT PREPARE|MAKE|CANCEL id, or START id RECORDS NONE|LOCAL|ALL");
     else if (!take_number(args, 3, &id) || id == 0)
         refuse(op, "ERR the id of a restore point must be an integer greater than 0");
     else
@@ -448,10 +452,10 @@ static const struct hf_command backup_subcommands[] = {
                  "digest, level, read-index, live-only. It contains every write that was acknowledged "
                  "before. With STALE it contains what this node has, and needs no leader. The copy is a "
                  "verified SQLite database, and is deleted when nobody reads it. It contains no deleted "
-                 "data, unless the disk is too full for that (live-only 0). If topics have segment files, RECORDS is "
-                 "required, and the map also has records, record-bytes and remote-segments. The selected blocks follow "
-                 "the database: "
-                 "none, those on the node's disk, or also those in the tier. With TENANT, which excludes the other "
+                 "data, unless the disk is too full for that (live-only 0). If topics have segment files, the map "
+                 "also has records, record-bytes and remote-segments. RECORDS is required, and selects the blocks that "
+                 "follow the database: none, those on the node's disk, or also those in the tier. With TENANT, which "
+                 "excludes the other "
                  "options, the copy has only that tenant's data, with all records; the node must belong to its shard. "
                  "WHOLE after the name selects the state of that shard instead, which needs no disk space.",
              .since = "0.1.0",

@@ -22,7 +22,7 @@ void hf_operation_done(struct hf_operation *op);
 
 /* Which blocks of topics follow the database in a backup. */
 enum hf_backup_records {
-    HF_BACKUP_UNSPECIFIED = 0, /* in a request, allowed only if the state has none; in a result, it has none */
+    HF_BACKUP_UNSPECIFIED = 0, /* only in a result: the state has none */
     HF_BACKUP_NO_RECORDS,
     HF_BACKUP_LOCAL_RECORDS,
     HF_BACKUP_ALL_RECORDS, /* also those that only the tier has */

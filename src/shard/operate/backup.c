@@ -40,9 +40,6 @@ static const char no_leader_text[] = "NOLEADER No leader can confirm the index t
                                      "START STALE (holdfast backup --stale) copies this node's current state";
 static const char old_leader_text[] = "ERR the leader runs an older release, which does not report the index that a "
                                       "backup must include: take the backup from the leader";
-static const char old_client_text[] =
-    "ERR the records of topics are not part of the database: use the holdfast program "
-    "of this release, or HF.BACKUP START RECORDS NONE|LOCAL|ALL";
 static const char sharded_text[] = "ERR this cluster has several shards or is being split, so a copy of one node "
                                    "would lack the data of the others; use holdfast backup --out DIR of this release";
 static const char void_text[] = "TRYAGAIN this node has not kept the restore point: it was not prepared, the pause has "
@@ -291,11 +288,6 @@ static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_sna
     b->step = OPEN;
     b->reader = reader;
     blocks = hf_snapshot_reader_blocks(reader);
-    if (blocks.are_any && b->records == HF_BACKUP_UNSPECIFIED) { /* the client would save the database alone */
-        free_backup(b);
-        hf_operation_fail(op, old_client_text);
-        return;
-    }
     b->used_ms = o->env->boot_ms(o->env);
     arm_timer(o);
     info = hf_snapshot_reader_info(reader);

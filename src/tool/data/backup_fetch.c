@@ -21,7 +21,6 @@
 #define CHUNK_MIN      (4u << 10)
 #define CHUNK_MAX      (1u << 20)
 #define CHUNK_MS       1000u
-#define CATCH_UP_MS    10000u
 #define POLL_MS        500u    /* the longest time for which a signal can go unnoticed */
 #define START_MS       900000u /* copying a large state is slow */
 #define RECONNECTS_MAX 20u     /* attempts in a row without progress */
@@ -46,10 +45,10 @@ static uint64_t read_number(const redisReply *info, const char *name)
     return strtoull(number, NULL, 10);
 }
 
-/* Returns the reply if it has this type. Otherwise it frees the reply, fills `why` and returns NULL. */
-static redisReply *expect(struct hf_backup_source *b, redisReply *reply, int type, char *why, size_t why_size)
+/* Returns the reply if it is an array. Otherwise it frees the reply, fills `why` and returns NULL. */
+static redisReply *expect(struct hf_backup_source *b, redisReply *reply, char *why, size_t why_size)
 {
-    if (reply && reply->type == type)
+    if (reply && reply->type == REDIS_REPLY_ARRAY)
         return reply;
     snprintf(why, why_size, "cannot %s %s: %s", b->tenant ? "export from" : "back up", b->node,
              !reply                             ? hf_tool_trouble(b->node_tool.link)
@@ -59,81 +58,16 @@ static redisReply *expect(struct hf_backup_source *b, redisReply *reply, int typ
     return NULL;
 }
 
-static redisReply *ask(struct hf_backup_source *b, int type, char *why, size_t why_size, const char *command)
-{
-    return expect(b, b->node_tool.link->err ? NULL : redisCommand(b->node_tool.link, command), type, why, why_size);
-}
-
-static void end_copy(struct hf_backup_source *b, uint64_t id)
-{
-    redisReply *reply = redisCommand(b->node_tool.link, "HF.BACKUP END %" PRIu64, id);
-
-    freeReplyObject(reply);
-}
-
-/* An older release does not know RECORDS, and has no topics. */
-static bool is_of_older_release(const redisReply *reply)
-{
-    if (hf_tool_is_error(reply, NULL))
-        return strstr(reply->str, "syntax error") || strstr(reply->str, "wrong number of arguments");
-    return reply && reply->type == REDIS_REPLY_ARRAY && !hf_tool_field(reply, "read-index");
-}
-
-/* A node of an older release copies its current state, which may lack the latest writes, so it must catch up first.
- * The token of a read on this connection covers all writes that were acknowledged before. */
-static bool bring_up_to_date(struct hf_backup_source *b, char *why, size_t why_size)
-{
-    static const char *const commands[] = {"EXISTS holdfast", "HF.TOKEN"};
-    redisReply *reply;
-    long long token = 0;
-    char wait[64];
-
-    for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
-        reply = ask(b, REDIS_REPLY_INTEGER, why, why_size, commands[i]);
-        if (!reply)
-            return false;
-        token = reply->integer;
-        freeReplyObject(reply);
-    }
-    snprintf(wait, sizeof wait, "HF.WAIT %lld %u", token, CATCH_UP_MS);
-    reply = ask(b, REDIS_REPLY_INTEGER, why, why_size, wait);
-    freeReplyObject(reply);
-    return reply != NULL;
-}
-
 static redisReply *ask_for_copy(struct hf_backup_source *b, char *why, size_t why_size)
 {
-    redisReply *reply =
-        redisCommand(b->node_tool.link, b->is_stale ? "HF.BACKUP START STALE RECORDS %s" : "HF.BACKUP START RECORDS %s",
-                     hf_backup_records_name(b->records));
-
-    if (!is_of_older_release(reply))
-        return expect(b, reply, REDIS_REPLY_ARRAY, why, why_size);
-    if (reply->type == REDIS_REPLY_ARRAY)
-        end_copy(b, hf_tool_uint(reply, "id"));
-    freeReplyObject(reply);
-    if (b->is_stale) {
-        reply = redisCommand(b->node_tool.link, "HF.BACKUP START STALE");
-        if (reply && reply->type == REDIS_REPLY_ARRAY)
-            return reply;
-        freeReplyObject(reply); /* an older release, whose copies are always stale */
-        return ask(b, REDIS_REPLY_ARRAY, why, why_size, "HF.BACKUP START");
-    }
-    reply = ask(b, REDIS_REPLY_ARRAY, why, why_size, "HF.BACKUP START");
-    if (!reply || hf_tool_field(reply, "read-index"))
-        return reply;
-    end_copy(b, hf_tool_uint(reply, "id"));
-    freeReplyObject(reply);
-    return bring_up_to_date(b, why, why_size) ? ask(b, REDIS_REPLY_ARRAY, why, why_size, "HF.BACKUP START") : NULL;
-}
-
-static redisReply *ask_for_point(struct hf_backup_source *b, char *why, size_t why_size)
-{
+    const char *records = hf_backup_records_name(b->records);
     char command[80];
 
-    snprintf(command, sizeof command, "HF.BACKUP POINT START %" PRIu64 " RECORDS %s", b->point,
-             hf_backup_records_name(b->records));
-    return ask(b, REDIS_REPLY_ARRAY, why, why_size, command);
+    if (b->point != 0)
+        snprintf(command, sizeof command, "HF.BACKUP POINT START %" PRIu64 " RECORDS %s", b->point, records);
+    else
+        snprintf(command, sizeof command, "HF.BACKUP START%s RECORDS %s", b->is_stale ? " STALE" : "", records);
+    return expect(b, b->node_tool.link->err ? NULL : redisCommand(b->node_tool.link, command), why, why_size);
 }
 
 /* The node does not report its progress, so this shows the elapsed time. */
@@ -176,7 +110,7 @@ static redisReply *ask_for_tenant(struct hf_backup_source *b, uint64_t timeout_m
     reply = await_tenant(b, timeout_ms);
     b->is_transient = hf_tool_classify(&b->node_tool, reply) != HF_TOOL_ANSWERED;
     b->lacks_space = hf_tool_is_error(reply, "NOSPACE");
-    return expect(b, reply, REDIS_REPLY_ARRAY, why, why_size);
+    return expect(b, reply, why, why_size);
 }
 
 bool hf_backup_start(struct hf_backup_source *b, struct hf_backup_info *info, char *why, size_t why_size)
@@ -203,10 +137,7 @@ bool hf_backup_start(struct hf_backup_source *b, struct hf_backup_info *info, ch
         info->node_id = read_number(reply, "raft_node_id");
     }
     freeReplyObject(reply);
-    if (b->tenant)
-        reply = ask_for_tenant(b, timeout_ms, why, why_size);
-    else
-        reply = b->point != 0 ? ask_for_point(b, why, why_size) : ask_for_copy(b, why, why_size);
+    reply = b->tenant ? ask_for_tenant(b, timeout_ms, why, why_size) : ask_for_copy(b, why, why_size);
     if (!reply) {
         hf_tool_disconnect(&b->node_tool);
         return false;
@@ -412,6 +343,6 @@ void hf_backup_end(struct hf_backup_source *b)
         b->node_tool.link = hf_tool_connect(&b->node_tool, b->node, hf_tool_probe_ms(b->tool), why, sizeof why);
     }
     if (b->node_tool.link && !b->node_tool.link->err)
-        end_copy(b, b->id);
+        freeReplyObject(redisCommand(b->node_tool.link, "HF.BACKUP END %" PRIu64, b->id));
     hf_tool_disconnect(&b->node_tool);
 }
