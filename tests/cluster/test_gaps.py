@@ -8,11 +8,10 @@ import subprocess
 
 import restores
 from archives import Directory, start_archive
-from harness import (CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, Cluster, ReplyError, at, need_crash_points, run_tests, tool,
-                     wait_for)
+from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, ReplyError, at, need_crash_points, run_tests, tool, wait_for
 from kafka_clients import JOIN, Producer, ask
 from kafka_wire import Kafka
-from releases import level, old_server, old_tool
+from releases import level, old_server
 from replies import as_map
 from shards import Machines, Sharded
 
@@ -114,7 +113,8 @@ def test_a_refusal_precedes_every_change():
             assert why in err and "nothing was changed" in err, err
             assert consume(node, "a") == "kn" and node.call("GET", "key") == b"new" and node.call("DBSIZE") == 1
         refused("does not contain", *partial, "large")
-        for rule in "-hf.topic|restore", "-hf.topic|alter", "-hf.topic|delete", "-hf.topic|create", "-hf.group|commit":
+        for rule in ("-hf.topic|restore", "-hf.topic|alter", "-hf.topic|delete", "-hf.topic|create",
+                     "-hf.topic|replace", "-hf.group|commit"):
             node.call("ACL", "SETUSER", "limited", "on", ">secret", "~*", "+@all", rule)
             refused("NOPERM", *whole, "b", "--user", "limited", "--password", "secret")
         node.call("CONFIG", "SET", "topic-max-bytes", "100kb")
@@ -162,55 +162,17 @@ def test_replacement_with_shards():
         assert sorted(consume(node, "t")) == sorted("ababcccc") and produce(node, "t", "d") == 4
 
 
-def replace_in_steps(c, *options):
-    need_crash_points()
-    node = c.leader()
-    produce(node, "t", "ab")
-    replace = *back_up(c), "t", *options
-    produce(node, "t", "xxx")
-    for offset, (point, *again) in enumerate((["import-replace"], ["import-deleted"], ["import-records"],
-                                              ["import-records", "--restart"]), 5):
-        assert tool(*replace, *at(node), env={"HOLDFAST_CRASH_AT": point})[0] == -signal.SIGKILL
-        run(node, *replace, *again)
-        assert produce(node, "t", "c") == offset and consume(node, "t") == "abc" and node.call("DBSIZE") == 0
-    return node, replace
-
-
-def test_replacement_during_an_upgrade():
-    with Cluster(2, binary=old_server(6)) as c:
-        _, replace = replace_in_steps(c)
-        old, new = c.nodes
-        new.kill()
-        new.binary = HOLDFASTD
-        new.start().wait_ready()
-        run(new, *replace)
-        assert produce(new, "t", "d") == 9
-        for node in c.nodes:
-            node.kill()
-        subprocess.run([old_tool(6), "recover", "--dir", old.dir, "--yes"], check=True, capture_output=True, env=CLEAN)
-        old.is_alone = True
-        old.start().wait_ready()
-        run(old, *replace)
-        assert produce(old, "t", "e") == STEP, "the gap of the recovery was still pending"
-        assert json.loads(run(old, "group", "reset", "g", "t", "--shift", 1, "--dry-run", "--json"))[0]["lag"] is None
-
-
-def test_replacement_with_the_permissions_of_earlier_releases():
+def test_replacement_leaves_room_for_the_markers_of_open_transactions():
     with Cluster(1).with_kafka() as c:
-        c.leader().call("ACL", "SETUSER", "u", "on", ">secret", "~*", "+@all", "-hf.topic|replace")
-        node, replace = replace_in_steps(c, "--user", "u", "--password", "secret")
+        node = c.leader()
+        produce(node, "t", "ab")
+        replace = *back_up(c), "t"
         producer = Producer(node, "p")
         producer.init()
         producer.add(("t", [0]))
         assert producer.produce(b"x") == 0
-        replace_during(node, replace, lambda: producer.end(True))
-        assert produce(node, "t", "d") == 11, "the marker had offset 10"
-        node.call("ACL", "SETUSER", "u", "resetkeys", "~topic:t", "-@all", "+@connection", "+hf.topic",
-                  "-hf.topic|replace")
         run(node, *replace)
-        assert produce(node, "t", "e") == 12
-        node.call("ACL", "SETUSER", "u", "+@all", "-hf.topic|delete")
-        assert b"hf.topic|delete" in node.call("ACL", "DRYRUN", "u", "HF.TOPIC", "REPLACE", "t", "APPLY", "")
+        assert produce(node, "t", "c") == 4, "a marker could have had offset 3"
 
 
 def test_a_chosen_gap_from_an_archive():

@@ -2,7 +2,6 @@
 from defects import defect
 
 EMPTY, TOPIC, FENCE = "src/common/batch/empty.c", "src/tool/import/topic.c", "src/machine/topic/fence.c"
-IN_STEPS = "cluster/gaps test_replacement_with_the_permissions_of_earlier_releases"
 UNUSED = "cluster/gaps test_unused_gaps_add_up"
 
 defect("fetch-returns-empty-batch", "R447", "a consumer receives batches without records",
@@ -46,13 +45,10 @@ defect("new-partition-has-no-gap", "R452", "a lost partition that is added again
        (FENCE, "    if (p->topic <= c.gap_id)\n", "    if (p->topic <= c.gap_id && !$new-partition-has-no-gap)\n"),
        case=UNUSED)
 
-defect("ends-are-not-saved", "R453", "an import that has ended after deleting a topic reuses its offsets",
-       (TOPIC, "    if (!import_save_ends(c->im, c->to, ends) ||",
-        "    if ((!$ends-are-not-saved && !import_save_ends(c->im, c->to, ends)) ||"), case=IN_STEPS)
-
 defect("ends-omit-open-transactions", "R454", "a replaced topic reuses the offset of a late transaction marker",
-       ("src/tool/import/topic_ends.c", "        next += end - ",
-        "        next += $ends-omit-open-transactions ? 0 : end - "), case=IN_STEPS)
+       (TOPIC, "next + end - hf_tool_uint(row, \"stable\"));",
+        "next + ($ends-omit-open-transactions ? 0 : end - hf_tool_uint(row, \"stable\")));"),
+       case="cluster/gaps test_replacement_leaves_room_for_the_markers_of_open_transactions")
 
 defect("gap-raises-one-shard", "R455", "recover --offset-gap raises the feature level of one shard alone",
        ("src/tool/data/recover.c", "r->raises_level = rc == 0 &&",

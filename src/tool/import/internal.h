@@ -109,7 +109,6 @@ struct import {
     uint64_t word_max;  /* the longest argument that the server accepts; 0 = not queried yet */
 
     /* topic.c and topic_check.c */
-    bool lacks_level; /* HF_LEVEL_GAPS; during an upgrade, each command that needs it waits for seconds */
 
     /* resume.c */
     char marker[48]; /* the key that has the position; "" = none is kept */

@@ -91,7 +91,6 @@ struct kafka_move {
     bool is_first;       /* no earlier round has examined the cluster */
     bool compares_all;   /* also partitions without new records are compared with their copies */
     bool has_ended;      /* another process has opened all topics */
-    bool cannot_record;  /* the cluster has refused the record of the move */
     bool is_incomplete;  /* another round may complete it */
     uint64_t n_failures; /* that no further round resolves */
     char why[1024];      /* for is_incomplete; may be empty */

@@ -135,7 +135,7 @@ bool kafka_pause(struct kafka_move *m, uint64_t ms)
 
 void kafka_run_round(struct kafka_move *m, void (*round)(struct kafka_move *m))
 {
-    m->is_incomplete = m->cannot_record = false;
+    m->is_incomplete = false;
     m->n_failures = m->n_groups = m->n_offsets = 0;
     *m->why = *m->busy = 0;
     /* Errors of connections accumulate in librdkafka until they are polled. */

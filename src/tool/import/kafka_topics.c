@@ -343,20 +343,10 @@ static bool create_or_grow(struct kafka_move *m, struct kafka_topic *t)
 /* A single copy is a move of its own, which a later --replace may repeat. */
 static void record_move(struct kafka_move *m, struct kafka_topic *t)
 {
-    redisReply *reply;
-
-    if (t->is_recorded || m->cannot_record || !(m->options->follows || m->options->cuts_over))
-        return;
-    reply =
-        import_call(&m->im, WORDS(W("HF.TOPIC"), W("ALTER"), W(t->name), W("SET"), W(SOURCE_SETTING), W(m->source_id)));
-    if (hf_tool_is_error(reply, NULL) && strstr(reply->str, "unknown topic setting")) {
-        kafka_warn(m,
-                   "the cluster cannot record the move below feature level 7; do not use --replace after a cut-over");
-        m->cannot_record = true;
-        freeReplyObject(reply);
-    } else {
-        t->is_recorded = succeeds(m, t, reply);
-    }
+    if (!t->is_recorded && (m->options->follows || m->options->cuts_over))
+        t->is_recorded = succeeds(m, t,
+                                  import_call(&m->im, WORDS(W("HF.TOPIC"), W("ALTER"), W(t->name), W("SET"),
+                                                            W(SOURCE_SETTING), W(m->source_id))));
 }
 
 static bool keep_description(void *data, size_t i, redisReply *reply)

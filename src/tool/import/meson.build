@@ -43,7 +43,6 @@ sources = files(
   'tenant.c',
   'topic.c',
   'topic_check.c',
-  'topic_ends.c',
 )
 import_lib = static_library('hf_import', sources, dependencies: tool_deps + [dependency('rdkafka', version: '>=2.0')])
 tool_libs += [import_lib]

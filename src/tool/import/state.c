@@ -70,7 +70,7 @@ struct page {
     uint64_t n_visited;
 };
 
-/* Reports whether the name has a form that resume.c, topic_ends.c or large.c uses. */
+/* Reports whether the name has a form that resume.c or large.c uses, or that an earlier release has left. */
 static bool is_of_an_import(struct hf_slice key)
 {
     static const char *const forms[] = {IMPORT_OWN_PREFIX "at:" HEX_16, IMPORT_OWN_PREFIX "ends:*",

@@ -127,8 +127,6 @@ static bool read_voters(struct import *im, struct hf_dialect_members *voters)
     char text[16];
 
     if (info != NULL && info->type == REDIS_REPLY_STRING) {
-        voters->lack_functions = hf_info_number(info, "feature_level") < HF_LEVEL_DIALECT;
-        voters->trust_indexes = hf_info_number(info, "feature_level") < HF_LEVEL_INDEXES;
         hf_info_text(info, "sqlite_version", text, sizeof text);
         if (hf_slice_is(hf_info_field(info, "member_role"), "voter"))
             hf_dialect_add_member(voters, hf_info_number(info, "raft_node_id"), hf_sqlite_version_parse(text));

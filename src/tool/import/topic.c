@@ -31,7 +31,6 @@ struct copy {
     const redisReply *description;
     struct hf_slice offsets; /* of collect_offsets */
     bool has_offsets;        /* those of its groups are imported */
-    struct hf_buf ends;      /* of import_save_ends */
     /* The current partition. */
     const struct import_shard *shard;
     uint64_t id; /* of the topic */
@@ -61,16 +60,8 @@ static bool send_batches(struct copy *c)
     struct hf_slice words[] = {
         W("HF.TOPIC"), W("RESTORE"), c->to, NUMBER(c->partition), NUMBER(c->end), hf_buf_slice(&c->batches), W("GAP")};
     size_t n = sizeof words / sizeof words[0];
-    bool has_gap = c->follows_gap && !c->im->lacks_level;
-    redisReply *reply = import_call(c->im, words, n - !has_gap);
-    bool is_ok;
+    bool is_ok = succeeds(c, import_call(c->im, words, n - !c->follows_gap), "FENCED");
 
-    if (has_gap && hf_tool_is_error(reply, "ERR")) { /* the cluster may be below HF_LEVEL_GAPS */
-        c->im->lacks_level = strstr(reply->str, "feature level") != NULL;
-        freeReplyObject(reply);
-        reply = import_call(c->im, words, n - 1);
-    }
-    is_ok = succeeds(c, reply, "FENCED");
     c->follows_gap = false;
     hf_crash_point("import-records");
     if (is_ok)
@@ -176,19 +167,6 @@ static bool copy_partition(struct copy *c, int64_t first, int64_t end)
     return c->batches.len == 0 || send_batches(c);
 }
 
-static bool reach_old_end(struct copy *c)
-{
-    size_t at = c->partition * sizeof(uint64_t);
-    int64_t end = at < c->ends.len ? (int64_t)hf_load_u64(c->ends.data + at) : 0;
-
-    if (end <= c->end)
-        return true;
-    c->batches.len = c->n_records = 0;
-    c->next_end = c->end;
-    c->follows_gap = true;
-    return add_empty_batch(c, end - 1) && send_batches(c);
-}
-
 static bool copy_records(struct copy *c)
 {
     redisReply *present = import_call(c->im, WORDS(W("HF.TOPIC"), W("OFFSETS"), c->to));
@@ -205,13 +183,12 @@ static bool copy_records(struct copy *c)
         c->end = (int64_t)hf_tool_uint(present->element[c->partition], "end");
         is_ok = c->shard && hf_store_error(c->shard->store, NULL) == 0 &&
                 (c->id == 0 || (hf_partition_offsets(c->shard->store, c->id, c->partition, &original) &&
-                                copy_partition(c, original.first, original.end))) &&
-                reach_old_end(c);
+                                copy_partition(c, original.first, original.end)));
         if (c->shard)
             hf_store_rest(c->shard->store);
     }
     freeReplyObject(present);
-    return is_ok && (c->ends.len == 0 || import_save_ends(c->im, c->to, W("")));
+    return is_ok;
 }
 
 /* ---- the offsets of groups ------------------------------------------------------------------------------- */
@@ -394,35 +371,31 @@ static bool create_topic(struct copy *c, const struct import_topic *t)
     return presence == IMPORT_CLOSED;
 }
 
-/* The ends are stored before the deletion, so that the repetition of an interrupted import reuses no offsets (R453). */
-static bool delete_and_create(struct copy *c, const struct import_topic *t, struct hf_slice ends)
+/* Appends a u64 for each row of HF.TOPIC OFFSETS, which exceeds every offset that the closed partition can issue. R454:
+ * each open transaction can still append a marker, and has a record after the stable offset. */
+static void put_ends(const redisReply *offsets, struct hf_buf *ends)
 {
-    c->ends.len = 0;
-    hf_buf_put(&c->ends, ends.ptr, ends.len);
-    if (!import_save_ends(c->im, c->to, ends) ||
-        !succeeds(c, import_call(c->im, WORDS(W("HF.TOPIC"), W("DELETE"), c->to)), "NOTOPIC"))
-        return false;
-    hf_crash_point("import-deleted");
-    return create_topic(c, t);
+    for (size_t i = 0; i < hf_tool_count(offsets); i++) {
+        const redisReply *row = hf_tool_at(offsets, i);
+        uint64_t end = hf_tool_uint(row, "end"), next = hf_tool_field(row, "next") ? hf_tool_uint(row, "next") : end;
+
+        hf_buf_put_u64(ends, next + end - hf_tool_uint(row, "stable"));
+    }
 }
 
 /* The groups are checked again, because earlier topics may have taken long. A repeated replacement does no harm. */
 static bool replace_topic(struct copy *c, const struct import_topic *t)
 {
-    redisReply *reply = import_try_replace(t);
-    bool is_atomic = reply != NULL, is_ok;
     struct hf_buf ends = {0};
+    redisReply *reply;
+    bool is_ok;
 
-    freeReplyObject(reply);
-    if (!import_check_groups(t) || !(is_atomic ? close_if_partitions_leave(c) : close_old_topic(c)))
+    if (!import_check_groups(t) || !close_if_partitions_leave(c))
         return false;
     reply = import_call(c->im, WORDS(W("HF.TOPIC"), W("OFFSETS"), c->to));
-    hf_buf_put(&ends, c->ends.data, c->ends.len);
-    import_raise_ends(t, reply, !is_atomic, &ends);
+    put_ends(reply, &ends);
     hf_crash_point("import-replace");
-    is_ok =
-        succeeds(c, reply, NULL) && (is_atomic ? succeeds(c, import_define_topic(t, "APPLY", hf_buf_slice(&ends)), NULL)
-                                               : delete_and_create(c, t, hf_buf_slice(&ends)));
+    is_ok = succeeds(c, reply, NULL) && succeeds(c, import_define_topic(t, "APPLY", hf_buf_slice(&ends)), NULL);
     hf_buf_free(&ends);
     if (!is_ok)
         hf_tool_error("topic %.*s may reject records until the import is repeated", (int)c->to.len,
@@ -513,8 +486,7 @@ static bool prepare_topic(struct copy *c, bool was_interrupted)
 {
     struct import *im = c->im;
     const struct import_topic t = {im, c->source, hf_buf_slice(&c->groups), c->from, c->to, c->description};
-    enum import_presence presence =
-        import_has_partitions(&t) && import_load_ends(im, c->to, &c->ends) ? look_up(c) : IMPORT_UNKNOWN;
+    enum import_presence presence = import_has_partitions(&t) ? look_up(c) : IMPORT_UNKNOWN;
 
     if (presence == IMPORT_UNKNOWN || (presence == IMPORT_CLOSED && was_interrupted))
         return presence == IMPORT_CLOSED;
@@ -609,7 +581,6 @@ bool import_topics(struct import *im, const struct import_source *s)
     hf_buf_free(&c.batches);
     hf_buf_free(&c.piece);
     hf_buf_free(&c.gaps);
-    hf_buf_free(&c.ends);
     for (size_t i = 0; i < names->elements; i++)
         hf_buf_free(&offsets[i]);
     hf_free(offsets);

@@ -1,4 +1,4 @@
-/* topic.h: declarations shared by topic.c, topic_check.c and topic_ends.c. */
+/* topic.h: declarations shared by topic.c and topic_check.c. */
 #ifndef HF_IMPORT_TOPIC_H
 #define HF_IMPORT_TOPIC_H
 
@@ -14,16 +14,6 @@ struct import_topic {
 
 /* Runs HF.TOPIC CREATE for a closed copy, or with a `mode`, HF.TOPIC REPLACE. The result is as for import_call. */
 redisReply *import_define_topic(const struct import_topic *t, const char *mode, struct hf_slice ends);
-
-/* Returns the reply to HF.TOPIC REPLACE CHECK. NULL: the cluster or the user lacks it, or the import has ended. */
-redisReply *import_try_replace(const struct import_topic *t);
-
-/* `ends` has a u64 for each partition. Raises them above every offset that a closed topic with this reply to
- * HF.TOPIC OFFSETS can have issued. may_be_old: the cluster may be below HF_LEVEL_GAPS. */
-void import_raise_ends(const struct import_topic *t, const redisReply *offsets, bool may_be_old, struct hf_buf *ends);
-/* R453: without HF.TOPIC REPLACE, a key has the ends until the copy has reached them. Saving none deletes it. */
-bool import_load_ends(struct import *im, struct hf_slice topic, struct hf_buf *ends);
-bool import_save_ends(struct import *im, struct hf_slice topic, struct hf_slice ends);
 
 /* Both report each reason for returning false with import_fail. */
 /* Returns false if the source is only one shard, and lacks a partition. */

@@ -118,37 +118,6 @@ static bool is_permitted(const struct import_topic *t, const char *subcommand)
     return !hf_tool_is_error(r->replies[0], "NOPERM") || refuse(t, r->replies[0]->str);
 }
 
-/* No topic has the empty name. The other commands need the same access to the topic itself. */
-static bool may_delete(const struct import_topic *t)
-{
-    redisReply *reply = import_call(t->im, WORDS(W("HF.TOPIC"), W("DELETE"), W("")));
-
-    if (reply == NULL || (hf_tool_is_error(reply, "NOPERM") && strstr(reply->str, "hf.topic|delete") != NULL))
-        return is_accepted(t, reply);
-    freeReplyObject(reply);
-    return true;
-}
-
-redisReply *import_try_replace(const struct import_topic *t)
-{
-    redisReply *reply = t->im->lacks_level ? NULL : import_define_topic(t, "CHECK", W(""));
-
-    if (reply != NULL && hf_tool_is_error(reply, NULL) &&
-        (strstr(reply->str, "unknown subcommand") != NULL || strstr(reply->str, "feature level") != NULL))
-        t->im->lacks_level = true;
-    else if (!hf_tool_is_error(reply, "NOPERM"))
-        return reply;
-    freeReplyObject(reply);
-    return NULL;
-}
-
-static bool may_replace(const struct import_topic *t)
-{
-    redisReply *reply = import_try_replace(t);
-
-    return reply != NULL ? is_accepted(t, reply) : may_delete(t) && is_permitted(t, "CREATE");
-}
-
 /* A topic accepts the request that makes it full. */
 static void check_size(const struct import_topic *t, uint64_t bytes)
 {
@@ -167,7 +136,8 @@ static void check_topic(const struct import_topic *t)
 
     if (!import_has_partitions(t))
         return;
-    if (!t->im->plan->is_dry && !(may_replace(t) && is_permitted(t, "RESTORE") && is_permitted(t, "ALTER")))
+    if (!t->im->plan->is_dry && !(is_accepted(t, import_define_topic(t, "CHECK", W(""))) &&
+                                  is_permitted(t, "RESTORE") && is_permitted(t, "ALTER")))
         return;
     if (!import_check_groups(t))
         return;
