@@ -637,9 +637,6 @@ static void refusals(void)
     set_goal(0, "m0");
     refuse("needs 3 machines");
     set_goal(2, "");
-    l->nodes[0].level = HF_LEVEL_SHARDS - 1;
-    refuse("m0 runs an older release");
-    l->nodes[0].level = HF_LEVEL_SHARDS;
     w.disks[1] = 20 * GB;
     refuse("m1 has too little disk space");
     w.disks[1] = 22 * GB;

@@ -116,16 +116,6 @@ static bool choose_members(struct attempt *a, const struct hf_listing *l, unsign
     return a->n_parts != 0 || hf_tool_fail(false, "all shards are unreachable");
 }
 
-static bool check_levels(const struct attempt *a, const struct hf_listing *l)
-{
-    for (const struct part *p = a->parts; p < a->parts + a->n_parts && a->set.missing != 0; p++)
-        if (l->shards[p->shard].level < HF_LEVEL_ISOLATION)
-            return hf_tool_fail(false,
-                                "a partial backup requires feature level %u; upgrade the members of shard %" PRIu32,
-                                (unsigned)HF_LEVEL_ISOLATION, p->shard);
-    return true;
-}
-
 static void send_step(const struct part *p, const char *step)
 {
     const struct hf_backup_set *set = &p->attempt->set;
@@ -304,7 +294,7 @@ static enum hf_backup_outcome try_once(struct hf_tool *tool, const struct hf_bac
         hf_tool_error("cannot get random bytes");
     } else {
         a->set = (struct hf_backup_set){.dir = target->path, .point = a->set.point >> 1 | 1, .n_shards = l->n_shards};
-        if (choose_members(a, l, turn) && check_levels(a, l))
+        if (choose_members(a, l, turn))
             outcome = take(a);
     }
     hf_free(a);

@@ -192,11 +192,7 @@ static int fetch_part(struct fetch *f)
     if (hf_tool_send(f->tool, &f->request, HF_TOOL_ALWAYS) != HF_TOOL_ANSWERED || hf_tool_is_stopped())
         return hf_tool_fail(HF_TOOL_FAILED, "%s", hf_tool_is_stopped() ? "stopped" : f->tool->client.why);
     reply = f->request.replies[0];
-    if (!hf_tool_is_error(reply, NULL))
-        return take_part(f, reply);
-    if (hf_tool_is_error(reply, "ERR unknown command") || strstr(reply->str, "feature level"))
-        return EXPORT_NEEDS_COPY;
-    return hf_tool_fail(HF_TOOL_FAILED, "%s", reply->str);
+    return hf_tool_is_error(reply, NULL) ? hf_tool_fail(HF_TOOL_FAILED, "%s", reply->str) : take_part(f, reply);
 }
 
 static int fetch_once(struct fetch *f)
@@ -258,13 +254,13 @@ int export_fetch_sqlite(struct hf_tool *tool, int fd, const char *name, bool is_
     hf_tool_progress_begin(&f.progress, "exporting", 0, true, is_quiet);
     do
         code = fetch_once(&f);
-    while (code == EXPORT_NEEDS_COPY && f.has_changed && ++n_attempts < FETCH_ATTEMPTS);
+    while (code == EXPORT_NEEDS_COPY && ++n_attempts < FETCH_ATTEMPTS);
     hf_tool_progress_end(&f.progress);
     if (code == HF_TOOL_OK)
         code = erase_deleted_rows(&f);
     if (code == HF_TOOL_OK && f.received.n_pages == 0 && !write_empty(fd, name))
         code = HF_TOOL_FAILED;
-    if (code == EXPORT_NEEDS_COPY && f.has_changed && !is_quiet)
+    if (code == EXPORT_NEEDS_COPY && !is_quiet)
         hf_tool_error("the database changes while it is read, so the whole state is copied first");
     *index = f.index;
     hf_tool_disconnect(tool);

@@ -12,7 +12,7 @@ bool export_write_sqlite(struct hf_show *show, const char *database, int fd, con
 
 #define EXPORT_NEEDS_COPY (-1)
 /* Reads tool->sql_database directly from the cluster, and sets *index. Returns the exit code, or EXPORT_NEEDS_COPY if
- * the database changes too often or the server cannot send it. */
+ * the database changes too often. */
 int export_fetch_sqlite(struct hf_tool *tool, int fd, const char *name, bool is_quiet, uint64_t *index);
 
 /* hf_erasure_plan for a snapshot. It warns of a malformed database, and ends with HF_E_CANCELED at a signal. */

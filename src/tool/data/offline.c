@@ -152,7 +152,7 @@ static void print_content_json(const struct content *c, struct hf_buf *out)
     hf_buf_printf(out, ",\"keys\":%" PRIu64 ",\"topic_rows\":%" PRIu64, state->meta.keys, state->broker_rows);
     hf_buf_printf(out, ",\"level\":%u,\"bytes\":%" PRIu64 ",\"unapplied_writes\":%" PRIu64, state->level,
                   state->file_bytes, c->unapplied_writes);
-    /* Install scripts, including those of release 0.3.0, regard a state as empty only if the object ends here. */
+    /* Install scripts regard a state as empty only if the object ends here. */
     if (c->other.sql_pages != 0 || c->other.scripts != 0 || c->other.users != 0)
         hf_buf_printf(out, ",\"sql_bytes\":%" PRIu64 ",\"scripts\":%u,\"users\":%u", sql_bytes(c), c->other.scripts,
                       c->other.users);

@@ -83,8 +83,7 @@ static bool ask_for_map(struct recovery *r)
     if (reply && reply->type == REDIS_REPLY_STRING)
         r->map = hf_map_decode(hf_tool_bytes(reply));
     if (!reply || hf_tool_is_error(reply, NULL))
-        hf_tool_error("cannot get the map from %s, which needs release 0.5.0 or later: %s", server,
-                      reply ? reply->str : hf_tool_trouble(r->tool->link));
+        hf_tool_error("cannot get the map from %s: %s", server, reply ? reply->str : hf_tool_trouble(r->tool->link));
     else if (!r->map || r->map->n_shards == 1)
         hf_tool_error("the cluster of %s has one shard: name a node of a running shard with --server, or use holdfast "
                       "restore",

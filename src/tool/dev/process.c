@@ -138,8 +138,7 @@ bool hf_dev_is_paused(pid_t pid)
     return state_of(pid) == 'T';
 }
 
-/* The ports that a node has only if they are free. Their addresses are the first variables of its environment, because
- * an option would keep a server of an earlier release from starting. */
+/* The ports that a node has only if they are free. Their addresses are the first variables of its environment. */
 static const struct {
     enum hf_dev_port kind;
     const char *variable, *clients;
@@ -316,7 +315,6 @@ static char **make_environment(const struct hf_dev *d, uint32_t n, char added[OP
                     optional_ports[i].clients, port);
     }
     memcpy(all + at, environ, count * sizeof *all);
-    /* A server of an earlier release would refuse the flag. */
     snprintf(added[OPTIONAL_PORTS], VARIABLE_BYTES, "HOLDFAST_STATE_MEMORY_SHARES=%u", hf_dev_nodes(d));
     all[at + count] = getenv("HOLDFAST_STATE_MEMORY_SHARES") ? NULL : added[OPTIONAL_PORTS];
     return all;

@@ -42,10 +42,7 @@ redisReply *follow_link_list(struct follow_link *l)
 
     if (!reply || reply->type == REDIS_REPLY_ARRAY)
         return reply;
-    if (hf_tool_is_error(reply, "ERR unknown command"))
-        follow_link_fail(l, HF_TOOL_FAILED, "the cluster cannot follow a source: upgrade all nodes to release 0.3.0");
-    else
-        follow_link_fail(l, HF_TOOL_FAILED, "%s", reply->str ? reply->str : "unexpected reply to HF.FOLLOW LIST");
+    follow_link_fail(l, HF_TOOL_FAILED, "%s", reply->str ? reply->str : "unexpected reply to HF.FOLLOW LIST");
     freeReplyObject(reply);
     return NULL;
 }

@@ -10,9 +10,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define COUNTER_PREFIX "\ncross_slot_"
-#define FINDINGS_MAX   256u /* that are printed */
-#define EXAMPLES_MAX   10u  /* of one finding */
+#define FINDINGS_MAX 256u /* that are printed */
+#define EXAMPLES_MAX 10u  /* of one finding */
 
 struct finding {
     char name[HF_EXAMPLE_NAME_BYTES];
@@ -91,38 +90,18 @@ static void add_row(struct check *c, const redisReply *row)
         add_example(f, hf_tool_text(hf_tool_at(examples, i), "user"), W(hf_tool_text(hf_tool_at(examples, i), "text")));
 }
 
-/* From INFO, which does not distinguish the options. */
-static void add_counters(struct check *c, const char *info)
-{
-    for (const char *line = info; (line = strstr(line, COUNTER_PREFIX)) != NULL;) {
-        size_t len = strcspn(line += strlen(COUNTER_PREFIX), ":\r\n");
-
-        if (line[len] == ':')
-            (void)add_finding(c, hf_slice(line, len), HF_BREAKS_ALWAYS, strtoull(line + len + 1, NULL, 10));
-    }
-}
-
 static bool ask_node(const struct hf_tool *tool, const struct hf_listed_node *node, struct check *c)
 {
     char why[512];
     redisContext *link = hf_tool_connect_member(tool, node->address, why, sizeof why);
     redisReply *reply = link ? redisCommand(link, "HF.SHARD CHECK") : NULL;
-    bool ok;
+    bool ok = reply && reply->type != REDIS_REPLY_ERROR;
 
-    /* A node or a user of release 0.4. */
-    if (reply != NULL && (hf_tool_is_error(reply, "ERR") || hf_tool_is_error(reply, "NOPERM"))) {
-        hf_tool_error("warning: %s reports only the commands since its start: %s", node->name, reply->str);
-        freeReplyObject(reply);
-        reply = redisCommand(link, "INFO shards");
-    }
-    ok = reply && reply->type != REDIS_REPLY_ERROR;
     if (!ok)
         hf_tool_error("cannot ask %s whether it has received commands on several slots: %s", node->name,
                       !link   ? why
                       : reply ? reply->str
                               : hf_tool_trouble(link));
-    else if (reply->type == REDIS_REPLY_STRING)
-        add_counters(c, reply->str);
     for (size_t i = 0; i < hf_tool_count(reply); i++)
         add_row(c, hf_tool_at(reply, i));
     freeReplyObject(reply);
@@ -237,7 +216,7 @@ bool rebalance_choose_untagged(struct hf_tool *tool, enum hf_untagged untagged)
     ok = hf_tool_send(tool, &r, HF_TOOL_ALWAYS) == HF_TOOL_ANSWERED ||
          hf_tool_fail(false, "cannot set --untagged: %s", tool->client.why);
     if (ok && hf_tool_is_error(r.replies[0], NULL))
-        ok = hf_tool_fail(false, "cannot set --untagged, which requires feature level 7: %s", r.replies[0]->str);
+        ok = hf_tool_fail(false, "cannot set --untagged: %s", r.replies[0]->str);
     hf_tool_request_free(&r);
     return ok;
 }

@@ -205,32 +205,8 @@ static bool check_shard(struct layout *y, uint32_t k)
     return true;
 }
 
-static bool check_levels(struct layout *y)
-{
-    const struct hf_listing *l = y->listing;
-
-    for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++)
-        if (n->level != 0 && n->level < HF_LEVEL_SHARDS && n->is_connected)
-            return layout_fail(y, "node %s runs an older release, which does not support shards: upgrade it first",
-                               n->name);
-    for (uint32_t k = 0; k < l->n_shards; k++) {
-        if (*l->shards[k].leader && l->shards[k].level < HF_LEVEL_SHARDS) {
-            y->plan->may_be_transient = true;
-            return layout_fail(y,
-                               "the cluster is at feature level %" PRIu32
-                               ", and shards require level %d. It rises when "
-                               "every member runs this release and is connected: upgrade the members, and remove those "
-                               "that are lost with holdfast member remove",
-                               l->shards[k].level, HF_LEVEL_SHARDS);
-        }
-    }
-    return true;
-}
-
 static bool check_cluster(struct layout *y)
 {
-    if (!check_levels(y))
-        return false;
     for (uint32_t k = 0; k < y->listing->n_shards; k++) {
         if (!layout_is_frozen(y, k) && !check_shard(y, k)) {
             y->plan->may_be_transient = true;

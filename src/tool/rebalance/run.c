@@ -90,10 +90,6 @@ struct hf_listing *rebalance_list(struct hf_tool *tool, int *code)
         *code = request.exit;
     } else if ((l = hf_listing_parse(request.replies[0])) != NULL) {
         learn_servers(tool, l);
-    } else if (hf_tool_is_error(request.replies[0], "ERR unknown command")) {
-        hf_tool_fail_once(code, HF_TOOL_FAILED,
-                          "%s runs an older release, which does not support shards: upgrade it first",
-                          tool->link_server);
     } else {
         hf_tool_fail_once(code, HF_TOOL_FAILED, "%s does not list the shards: %s", tool->link_server,
                           hf_tool_is_error(request.replies[0], NULL) ? request.replies[0]->str : "unexpected reply");

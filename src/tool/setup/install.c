@@ -144,8 +144,6 @@ static const char replace_data[] =
     "    install -d -o holdfast -g holdfast -m 700 \"$data/$work\" ${topics:+\"$topics\" \"$topics/$work\"}\n"
     "    key=\n"
     "    [ ! -e " HF_SETUP_BACKUP_KEY " ] || key=" HF_SETUP_BACKUP_KEY "\n"
-    "    remote=\n"
-    "    if holdfast restore --help | grep -q -e --tier-url; then remote=$tier; fi # release 0.3.0 lacks it\n"
     "    export HOLDFAST_CONFIG=\"$next\"\n"
     "    report=$(restore --quiet --dir \"$data/$work\" --name \"$name\" --peer-address \"$peer\" \\\n"
     "        ${key:+--key-file $key} ${topics:+--topics-dir \"$topics/$work\"}) ||\n"
@@ -291,7 +289,7 @@ static void put_restore(const struct hf_setup *s, const struct hf_setup_machine 
     if (o->base != 0)
         hf_buf_printf(out, " --base %" PRIu64, o->base);
     hf_fence_put_options(&s->fence, out);
-    hf_buf_printf(out, "%s \"$@\"\n}\n", o->archive ? " ${remote:+--tier-url \"$remote\"}" : "");
+    hf_buf_printf(out, "%s \"$@\"\n}\n", o->archive ? " ${tier:+--tier-url \"$tier\"}" : "");
 }
 
 /* The client addresses of the machines that are members already. */

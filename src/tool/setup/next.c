@@ -121,7 +121,7 @@ static void put_cluster_settings(struct hf_buf *out, const struct hf_setup *s)
         return;
     hf_buf_printf(out, "\nThen apply the settings of the whole cluster%s:\n",
                   hf_setup_find(&s->cluster, "archive") ? ", which starts the archive" : "");
-    hf_buf_printf(out, "  until holdfast status | grep 'feature level [%u-%u]'; do sleep 1; done\n", HF_LEVEL_AUTOMATIC,
+    hf_buf_printf(out, "  until holdfast status | grep 'feature level [%u-%u]'; do sleep 1; done\n", HF_LEVEL_FLOOR,
                   HF_LEVEL_MAX);
     hf_buf_printf(out, "  holdfast cli CONFIG SET");
     for (const struct hf_setup_setting *x = s->cluster.first; x; x = x->next) {

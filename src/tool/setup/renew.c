@@ -43,7 +43,6 @@ static const char script[] =
     "}\n"
     "[ -e \"$certificates/installed\" ] || fail \"the node is not installed here: run the script in its folder "
     "first\"\n"
-    "holdfast setup --help | grep -q -e --renew || fail \"upgrade holdfast on this machine first\"\n"
     "\n"
     "# Authorities that were added on this machine remain.\n"
     "awk '{ sub(/\\r$/, \"\") } /^-----BEGIN/ { pem = \"\" } { pem = pem $0 \"\\n\" }\n"

@@ -107,9 +107,7 @@ static enum session_outcome read_results(struct session *s, struct hf_results *r
     const redisReply *reply = s->request.replies[0];
 
     if (reply->type == REDIS_REPLY_ERROR) {
-        snprintf(why, why_size, "%s",
-                 hf_tool_is_error(reply, "ERR unknown command") ? "this server has no SQL tables: upgrade it"
-                                                                : reply->str);
+        snprintf(why, why_size, "%s", reply->str);
         return SESSION_REFUSED;
     }
     if (reply->type != REDIS_REPLY_STRING || hf_results_parse(hf_tool_bytes(reply), results)) {

@@ -21,7 +21,7 @@ static int judge(const struct hf_tool *tool, const struct hf_tool_request *r)
     if (!r->replies[0])
         hf_tool_fail_once(&code, r->exit, "%s", tool->client.why);
     else if (hf_tool_is_error(r->replies[0], NULL))
-        hf_tool_fail_once(&code, HF_TOOL_FAILED, "%s", hf_tool_tenant_error(r->replies[0]));
+        hf_tool_fail_once(&code, HF_TOOL_FAILED, "%s", r->replies[0]->str);
     return code;
 }
 

@@ -46,7 +46,7 @@ static void take_limits(struct tenant_limits *to, const struct hf_tenant_limits 
     to->values[LIMIT_LEASES] = note->counts[HF_COUNT_LEASES];
     to->values[LIMIT_SESSIONS] = note->counts[HF_COUNT_SESSIONS];
     for (int i = 0; i < LIMITS; i++)
-        to->is_given[i] = i != LIMIT_STEPS || note->max_steps != 0; /* the cluster may be below its feature level */
+        to->is_given[i] = true;
     to->eviction = limits->eviction <= HF_POLICY_VOLATILE_TTL ? hf_policy_names[limits->eviction] : NULL;
 }
 

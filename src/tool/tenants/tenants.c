@@ -188,7 +188,7 @@ static int run_command(struct tenant_call *c, const struct command *k)
         (c->import.other && !hf_tool_check_tenant(c->import.other)) || hf_moment_check(&c->import.from) != HF_TOOL_OK ||
         !hf_tool_default_server(c->tool))
         return HF_TOOL_USAGE;
-    /* Release 0.5.0 always took it as the caller's here, and scripts may rely on that. */
+    /* Without another login, the password is the caller's, as in the other commands. */
     if (c->password && may_create && tenant_password_is_callers(c))
         log_in_with_password(c);
     return k->run(c);

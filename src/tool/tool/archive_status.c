@@ -249,10 +249,7 @@ static int print_status(const struct hf_tool *tool, const redisReply *info)
         print_details(info);
     }
     if (!is_enabled && (tool->style == HF_TOOL_JSON || !print_text(info, "warning: ", "archive_warning")))
-        hf_tool_error("%s",
-                      hf_info_field(info, "archive_enabled").len != 0
-                          ? "the cluster has no archive; CONFIG SET archive DIRECTORY|s3://BUCKET/PREFIX starts one"
-                          : "this node runs a release that does not support archives");
+        hf_tool_error("the cluster has no archive; CONFIG SET archive DIRECTORY|s3://BUCKET/PREFIX starts one");
     return is_enabled && hf_info_field(info, "archive_warning").len + hf_info_field(info, "archive_node_error").len == 0
                ? HF_TOOL_OK
                : HF_TOOL_FAILED;

@@ -9,7 +9,6 @@
 #include <string.h>
 #include <time.h>
 
-#define TOO_OLD    "its release does not support checks; upgrade it, or stop it and run holdfast inspect"
 #define LOST_BYTES 1024
 
 struct check {
@@ -36,8 +35,7 @@ static void print_help(void)
 
 static void start_check(const struct hf_tool *tool, struct hf_target *t, struct check *c)
 {
-    redisReply *reply =
-        hf_target_connect(tool, t) ? hf_target_ask(t, "HF.CHECK START", REDIS_REPLY_INTEGER, TOO_OLD) : NULL;
+    redisReply *reply = hf_target_connect(tool, t) ? hf_target_ask(t, "HF.CHECK START", REDIS_REPLY_INTEGER) : NULL;
 
     if (reply) {
         c->number = (uint64_t)reply->integer;
@@ -57,7 +55,7 @@ static void ask_for_losses(struct hf_target *t, struct check *c)
 
 static void poll_check(struct hf_target *t, struct check *c)
 {
-    redisReply *status = hf_target_ask(t, "HF.CHECK STATUS", REDIS_REPLY_ARRAY, TOO_OLD);
+    redisReply *status = hf_target_ask(t, "HF.CHECK STATUS", REDIS_REPLY_ARRAY);
     const char *result, *condition;
 
     if (!status)

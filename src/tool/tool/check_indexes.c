@@ -91,12 +91,10 @@ static void report(struct index_check *c, const char *database, const char *tabl
     hf_buf_free(&warning);
 }
 
-/* The object was dropped meanwhile, or the cluster is too old to have it. */
+/* The object was dropped meanwhile. */
 static bool is_absent(const char *error)
 {
-    return strncmp(error, "NODATABASE", 10) == 0 || strstr(error, "no such table") != NULL ||
-           strstr(error, "unknown command") != NULL || strstr(error, "feature level") != NULL ||
-           strcmp(error, HF_TOOL_NO_NAMED_DATABASES) == 0;
+    return strncmp(error, "NODATABASE", 10) == 0 || strstr(error, "no such table") != NULL;
 }
 
 /* Returns the rows, which belong to the request, or NULL. */
@@ -204,7 +202,7 @@ static void check_database(void *data, const struct hf_tool_sql_database *databa
     hf_tool_request_free(&listing);
 }
 
-/* An older cluster, or a user who may not list tenants, must not cause an error. */
+/* A user who may not list tenants must not cause an error. */
 static void check_tenants(struct index_check *c)
 {
     struct hf_tool_request r = {0};
@@ -214,7 +212,7 @@ static void check_tenants(struct index_check *c)
         (hf_tool_count(r.replies[0]) != 0 &&
          hf_tool_list_tenant_databases(c->tool, "*", check_database, c) != HF_TOOL_OK))
         report(c, "", "", "failed", c->tool->client.why);
-    else if (hf_tool_is_error(r.replies[0], NULL) && !is_absent(r.replies[0]->str))
+    else if (hf_tool_is_error(r.replies[0], NULL))
         report(c, "", "", "failed", r.replies[0]->str);
     hf_tool_request_free(&r);
 }
@@ -225,14 +223,10 @@ void hf_tool_check_indexes(struct hf_tool *tool, bool is_quiet, struct hf_buf *f
 
     hf_tool_progress_begin(&c.clock, "", 0, false, is_quiet);
     hf_tool_allow_long_replies(tool, REPLY_SECONDS);
-    if (hf_tool_list_sql_databases(tool, "*", check_database, &c) != HF_TOOL_OK) {
-        if (is_absent(tool->client.why))
-            check_database(&c, &(struct hf_tool_sql_database){.name = "default", .bytes = 1});
-        else
-            report(&c, "", "", "failed", tool->client.why);
-    } else if (!tool->tenant) {
+    if (hf_tool_list_sql_databases(tool, "*", check_database, &c) != HF_TOOL_OK)
+        report(&c, "", "", "failed", tool->client.why);
+    else if (!tool->tenant)
         check_tenants(&c);
-    }
     if (!is_quiet && c.clock.is_terminal)
         fprintf(stderr, "\033[K");
     if (c.lacks_permission)

@@ -9,7 +9,6 @@
 #include <string.h>
 #include <time.h>
 
-#define TOO_OLD "its release does not support compaction; upgrade it"
 /* The wait for the reply to VACUUM without --timeout. */
 #define VACUUM_S 3600
 
@@ -44,11 +43,10 @@ struct vacuum {
     bool has_failed, is_skipped, is_unavailable;
 };
 
-/* A user or a cluster that cannot run VACUUM can still compact the members. */
+/* A user who may not run VACUUM can still compact the members. */
 static void report(struct vacuum *v, const char *what, const char *error)
 {
-    bool is_refused = strstr(error, "NOPERM") || strstr(error, "SQLITE_AUTH") || strstr(error, "feature level") ||
-                      strstr(error, "VACUUM is not supported");
+    bool is_refused = strstr(error, "NOPERM") || strstr(error, "SQLITE_AUTH");
 
     hf_tool_error("%s%s, so deleted rows of SQL tables may remain: %s", is_refused ? "warning: " : "", what, error);
     v->is_skipped |= is_refused;
@@ -80,7 +78,7 @@ static void vacuum_default(struct vacuum *v)
     hf_tool_allow_long_replies(v->tool, VACUUM_S);
     if (!error && has_pages(v->request.replies[0]))
         error = run_sql(v, NULL, "SQL.EXEC", "VACUUM", HF_TOOL_ALWAYS);
-    if (error && !strstr(error, "unknown command") && !strstr(error, "needs feature level 5")) /* else no tables */
+    if (error)
         report(v, "VACUUM did not complete", error);
 }
 
@@ -109,13 +107,11 @@ static void add_database(void *data, const struct hf_tool_sql_database *database
 
 static void vacuum_all_named(struct vacuum *v, bool is_quiet)
 {
-    const char *why = v->tool->client.why;
     struct hf_tool_progress progress;
     uint64_t n_done = 0;
 
-    if (hf_tool_list_sql_databases(v->tool, "*", add_database, v) != HF_TOOL_OK &&
-        strcmp(why, HF_TOOL_NO_NAMED_DATABASES) != 0 && !strstr(why, "feature level"))
-        report(v, "the named databases cannot be listed for VACUUM", why);
+    if (hf_tool_list_sql_databases(v->tool, "*", add_database, v) != HF_TOOL_OK)
+        report(v, "the named databases cannot be listed for VACUUM", v->tool->client.why);
     hf_tool_progress_begin(&progress, "vacuuming", v->n, false, is_quiet || v->n == 0);
     progress.unit = "databases";
     for (size_t at = 0; at < v->names.len && !v->is_unavailable; at += strlen((char *)v->names.data + at) + 1) {
@@ -164,7 +160,7 @@ static void show_progress(const struct hf_target *t, const redisReply *status, c
 
 static redisReply *ask_status(struct hf_target *t)
 {
-    return hf_target_ask(t, "HF.COMPACT STATUS", REDIS_REPLY_ARRAY, TOO_OLD);
+    return hf_target_ask(t, "HF.COMPACT STATUS", REDIS_REPLY_ARRAY);
 }
 
 static void wait_for_end(struct hf_target *t, struct sizes *sizes, uint64_t number, bool is_quiet)
@@ -198,7 +194,7 @@ static void compact(const struct hf_tool *tool, struct hf_target *t, struct size
         return;
     sizes->before = sizes->after = hf_tool_uint(reply, "file-bytes");
     freeReplyObject(reply);
-    reply = hf_target_ask(t, "HF.COMPACT START", REDIS_REPLY_INTEGER, TOO_OLD);
+    reply = hf_target_ask(t, "HF.COMPACT START", REDIS_REPLY_INTEGER);
     if (!reply)
         return;
     wait_for_end(t, sizes, (uint64_t)reply->integer, is_quiet);

@@ -172,8 +172,7 @@ redisContext *hf_tool_connect(const struct hf_tool *tool, const char *server, ui
     return NULL;
 }
 
-/* Whether a connection without TLS has ended before its first reply. This is all that Redis and release 0.2.0 show of
- * a TLS port. */
+/* Whether a connection without TLS has ended before its first reply. This is all that Redis shows of a TLS port. */
 static bool has_ended_at_once(const redisContext *link)
 {
     struct tcp_info info = {0};

@@ -8,7 +8,7 @@
 /* Initially zero. */
 struct hf_site_status {
     struct hf_site_shard {
-        bool is_known; /* it has a leader, whose release measures this */
+        bool is_known; /* it has a leader */
         uint64_t learners, current, lag_ms;
     } shards[HF_SHARDS_MAX];
     uint64_t learners, current, current_max, lag_ms; /* of all shards */

@@ -1,5 +1,5 @@
 /* space_status.h: prints what uses the space, for `holdfast status`. `space` is the reply of HF.SPACE. It may be NULL,
- * or an error from an earlier release or for a user without the permission. */
+ * or an error for a user without the permission. */
 #ifndef HF_TOOL_SPACE_STATUS_H
 #define HF_TOOL_SPACE_STATUS_H
 

@@ -51,11 +51,6 @@ void hf_tool_add_sql(struct hf_tool_request *r, const char *database, const stru
         hf_tool_put_word(&r->bytes, words[i]);
 }
 
-static const char *describe_error(const redisReply *reply)
-{
-    return hf_tool_is_error(reply, "ERR unknown command") ? HF_TOOL_NO_NAMED_DATABASES : reply->str;
-}
-
 static unsigned options_of(const redisReply *map)
 {
     return (strcmp(hf_tool_text(map, "commands"), "discard") == 0 ? HF_PAGES_DISCARDS_COMMANDS : 0u) |
@@ -70,7 +65,7 @@ static int take_page(struct hf_tool *tool, const redisReply *reply, char *after,
 
     if (reply->type != REDIS_REPLY_ARRAY) {
         snprintf(tool->client.why, sizeof tool->client.why, "%s",
-                 hf_tool_is_error(reply, NULL) ? describe_error(reply) : "the reply is malformed");
+                 hf_tool_is_error(reply, NULL) ? reply->str : "the reply is malformed");
         return HF_TOOL_FAILED;
     }
     snprintf(after, NAME_BYTES_MAX + 1, "%s", next->type == REDIS_REPLY_STRING ? next->str : "");
@@ -116,7 +111,7 @@ enum hf_tool_entry hf_tool_enter_tenant(struct hf_tool *tool, const char *name)
         result = HF_TOOL_ENTRY_UNANSWERED;
     } else if (hf_tool_is_error(r.replies[0], NULL)) {
         result = hf_tool_is_error(r.replies[0], "ERR no such tenant") ? HF_TOOL_NO_TENANT : HF_TOOL_ENTRY_REFUSED;
-        snprintf(tool->client.why, sizeof tool->client.why, "%s", hf_tool_tenant_error(r.replies[0]));
+        snprintf(tool->client.why, sizeof tool->client.why, "%s", r.replies[0]->str);
     }
     if (result == HF_TOOL_ENTERED)
         tool->tenant = name;
@@ -197,7 +192,7 @@ int hf_tool_change_sql_database(struct hf_tool *tool, const struct hf_slice *wor
         hf_tool_fail_once(&code, r.exit, "%s%s", tool->client.why,
                           outcome == HF_TOOL_MAYBE_EXECUTED ? "; the command may have been executed" : "");
     else if (hf_tool_is_error(r.replies[0], NULL))
-        hf_tool_fail_once(&code, HF_TOOL_FAILED, "%s", describe_error(r.replies[0]));
+        hf_tool_fail_once(&code, HF_TOOL_FAILED, "%s", r.replies[0]->str);
     hf_tool_request_free(&r);
     return code;
 }

@@ -5,8 +5,7 @@
 #include "tool/client.h"
 #include "tool/options.h"
 
-#define HF_TOOL_SQL_DATABASE_SIZE  129 /* the longest name and a zero byte */
-#define HF_TOOL_NO_NAMED_DATABASES "this server has no named SQL databases: upgrade it"
+#define HF_TOOL_SQL_DATABASE_SIZE 129 /* the longest name and a zero byte */
 
 /* Sets tool->sql_database. */
 #define HF_SQL_DATABASE_OPTION(tool)                                                                                   \
@@ -20,8 +19,7 @@ bool hf_tool_check_sql_database(const char *name);
 
 /* Whether `database` is neither NULL nor "default". */
 bool hf_tool_is_named_database(const char *database);
-/* Adds SQL.EXEC, SQL.QUERY or SQL.RUN for a database. The default one is not named, because release 0.3.0 has no
- * other. */
+/* Adds SQL.EXEC, SQL.QUERY or SQL.RUN for a database. NULL is the default one. */
 void hf_tool_add_sql(struct hf_tool_request *r, const char *database, const struct hf_slice *words, size_t n);
 
 struct hf_tool_sql_database {

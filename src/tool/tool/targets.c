@@ -105,7 +105,7 @@ bool hf_target_connect(const struct hf_tool *tool, struct hf_target *t)
     return t->link != NULL;
 }
 
-redisReply *hf_target_ask(struct hf_target *t, const char *command, int type, const char *if_unknown)
+redisReply *hf_target_ask(struct hf_target *t, const char *command, int type)
 {
     redisReply *reply = redisCommand(t->link, command);
     char why[sizeof t->detail];
@@ -118,7 +118,7 @@ redisReply *hf_target_ask(struct hf_target *t, const char *command, int type, co
     else if (reply->type != REDIS_REPLY_ERROR)
         snprintf(why, sizeof why, "unexpected reply to %s", command);
     else
-        snprintf(why, sizeof why, "%s", strstr(reply->str, "unknown command") ? if_unknown : reply->str);
+        snprintf(why, sizeof why, "%s", reply->str);
     if (reply)
         freeReplyObject(reply);
     hf_target_finish(t, "failed", why);

@@ -26,9 +26,8 @@ bool hf_targets_are_ok(const struct hf_targets *all);
 
 /* On failure, the target is finished as "unreachable". */
 bool hf_target_connect(const struct hf_tool *tool, struct hf_target *t);
-/* Returns a reply of the given type, or finishes the target as "failed" and returns NULL. `if_unknown` becomes the
- * detail if the node does not have the command. */
-redisReply *hf_target_ask(struct hf_target *t, const char *command, int type, const char *if_unknown);
+/* Returns a reply of the given type, or finishes the target as "failed" and returns NULL. */
+redisReply *hf_target_ask(struct hf_target *t, const char *command, int type);
 /* Records the outcome and closes the connection. */
 void hf_target_finish(struct hf_target *t, const char *result, const char *detail);
 /* Appends element i of a JSON array: an object with the common members, without its closing brace. */

@@ -29,10 +29,8 @@ bool hf_tool_would_leave_tenant(const struct hf_tool *tool, struct hf_slice comm
                             hf_slice_is(command, "hf.tenant") || (hf_slice_is(command, "hello") && n > 4));
 }
 
-const char *hf_tool_tenant_error(const redisReply *reply)
+static const char *error_of(const redisReply *reply)
 {
-    if (hf_tool_is_error(reply, "ERR unknown command"))
-        return "this server does not support tenants: upgrade all members";
     return hf_tool_is_error(reply, NULL) ? reply->str : "the reply is malformed";
 }
 
@@ -48,7 +46,7 @@ bool hf_tool_bind_tenant(const struct hf_tool *tool, redisContext *link, char *w
     is_bound = reply && reply->type == REDIS_REPLY_STATUS && strcmp(reply->str, "OK") == 0;
     if (!is_bound)
         snprintf(why, why_size, "cannot use the tenant %s: %s", tool->tenant,
-                 reply ? hf_tool_tenant_error(reply) : hf_tool_trouble(link));
+                 reply ? error_of(reply) : hf_tool_trouble(link));
     freeReplyObject(reply);
     return is_bound;
 }
@@ -75,7 +73,7 @@ int hf_tool_list_tenants(struct hf_tool *tool, const char *pattern, bool is_brie
 
         hf_tool_add(&r, words, is_brief ? 7 : 6);
         if (hf_tool_send(tool, &r, HF_TOOL_ALWAYS) == HF_TOOL_ANSWERED && r.replies[0]->type != REDIS_REPLY_ARRAY)
-            hf_tool_fail_once(&code, HF_TOOL_FAILED, "%s", hf_tool_tenant_error(r.replies[0]));
+            hf_tool_fail_once(&code, HF_TOOL_FAILED, "%s", error_of(r.replies[0]));
         else if (!r.replies[0] && *tool->client.why)
             hf_tool_fail_once(&code, HF_TOOL_FAILED, "%s", tool->client.why);
         else

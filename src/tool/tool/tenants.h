@@ -22,9 +22,6 @@ bool hf_tool_bind_tenant(const struct hf_tool *tool, redisContext *link, char *w
  * or 0. The name is borrowed. */
 void hf_tool_use_tenant(struct hf_tool *tool, const char *name, uint64_t realm);
 
-/* The text for an error reply to HF.TENANT. */
-const char *hf_tool_tenant_error(const redisReply *reply);
-
 /* Visits the maps of HF.TENANT LIST whose names match a glob, in the order of the names. With is_brief, it omits the
  * sizes and the tenants that are only staged, and needs only shard 0. Returns the exit code, and has printed any error.
  */

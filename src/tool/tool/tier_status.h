@@ -1,5 +1,5 @@
 /* tier_status.h: reports the keys of the tier, for `holdfast status`. `keys` is a node's reply to HF.TIER KEYS. It may
- * be NULL, or an error from an earlier release or for a user without the permission. */
+ * be NULL, or an error from the previous release or for a user without the permission. */
 #ifndef HF_TOOL_TIER_STATUS_H
 #define HF_TOOL_TIER_STATUS_H
 

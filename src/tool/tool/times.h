@@ -15,7 +15,7 @@ bool hf_time_parse(const char *text, int64_t now_ms, int64_t *ms, bool *lacks_zo
 
 enum hf_time_flags {
     HF_TIME_QUIET = 1, /* print only an error */
-    /* For consume and group. Scripts for earlier releases omit the zone and mean UTC, so local time would be wrong. */
+    /* For consume and group. Scripts that omit the zone may mean UTC, so local time would be wrong. */
     HF_TIME_NEEDS_ZONE = 2,
 };
 /* Parses the value of an option; every subcommand reads times through this function. Prints an error, or how the value

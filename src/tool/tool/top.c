@@ -11,7 +11,6 @@
 #define COUNT_DEFAULT 10u
 #define COUNT_MAX     100u
 #define REQUEST       "HF.TOP 100" /* a name can be among the first of the cluster without being so on any node */
-#define TOO_OLD       "its release does not measure the load; upgrade it"
 
 enum { TENANTS, USERS, DATABASES, TOPICS, KEYS, KINDS };
 enum { REQUESTS, BYTES, BUSY, QUANTITIES };
@@ -77,7 +76,7 @@ static int list_nodes(struct hf_tool *tool, struct hf_targets *nodes, const char
     redisReply *list;
 
     first.link = tool->link;
-    list = hf_target_ask(&first, "HF.TOP NODES", REDIS_REPLY_ARRAY, TOO_OLD ", or connect to another node");
+    list = hf_target_ask(&first, "HF.TOP NODES", REDIS_REPLY_ARRAY);
     tool->link = first.link;
     if (list == NULL)
         return hf_tool_fail(HF_TOOL_FAILED, "%s%s: %s", error_prefix, tool->link_server, first.detail);
@@ -100,7 +99,7 @@ static void ask_nodes(struct hf_tool *tool, struct top *top)
         struct hf_target *t = &top->nodes.at[i];
 
         if (hf_target_connect(tool, t))
-            top->replies[i] = hf_target_ask(t, REQUEST, REDIS_REPLY_ARRAY, TOO_OLD);
+            top->replies[i] = hf_target_ask(t, REQUEST, REDIS_REPLY_ARRAY);
         if (top->replies[i] == NULL)
             continue;
         hf_target_finish(t, "ok", "");

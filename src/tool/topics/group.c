@@ -8,8 +8,6 @@
 #include <holdfast/errors.h>
 #include <stdlib.h>
 
-#define GAP_STEP INT64_C(1000000000000) /* the gap that a restore leaves in offsets ends at a multiple of this */
-
 enum target { TO_FIRST, TO_END, TO_OFFSET, BY_SHIFT, TO_TIME };
 
 struct call {
@@ -282,10 +280,7 @@ static void add_predicted_row(struct topics_table *table, const struct call *c, 
     topics_cell_int(table, partition);
     topics_cell_int(table, offset);
     topics_cell_int(table, end);
-    if (gaps.len != 0 || offset / GAP_STEP == end / GAP_STEP)
-        topics_cell_int(table, hf_gaps_distance(hf_buf_slice(&gaps), offset, end));
-    else /* below HF_LEVEL_GAPS, the cluster does not report where the gap begins */
-        topics_cell(table, NULL);
+    topics_cell_int(table, hf_gaps_distance(hf_buf_slice(&gaps), offset, end));
     hf_buf_free(&gaps);
     topics_cell(table, old ? hf_tool_field(old, "offset") : NULL);
 }

@@ -8,8 +8,6 @@ import { lost_triggers, space_refusals } from './space.js';
 
 const SECTIONS = ['server', 'clients', 'memory', 'store', 'raft', 'members', 'integrity', 'archive'];
 const SPACE = ['HF.SPACE', '3'];
-/* Below this feature level, each shard has its own share of maxmemory. */
-const COMMON_MAXMEMORY_LEVEL = 7;
 
 const is_own = (shard) => shard.id === (cluster.here.shard ?? 0);
 const label = (shard, node) => `Node ${node.name} of shard ${shard.id}`;
@@ -50,8 +48,7 @@ const is_paused = ({ leading }) => Number(leading?.paused_timeout_milliseconds) 
 
 function lacks_memory(shard, reports) {
     const { leading } = reports[shard.id];
-    const counted = shard.level >= COMMON_MAXMEMORY_LEVEL ? reports : [reports[shard.id]];
-    const used = counted.reduce((sum, report) => sum + Number(report.leading?.used_memory_dataset ?? 0), 0);
+    const used = reports.reduce((sum, report) => sum + Number(report.leading?.used_memory_dataset ?? 0), 0);
 
     return leading?.maxmemory_policy === 'noeviction' && leading.maxmemory > 0 && used >= leading.maxmemory;
 }

@@ -46,7 +46,6 @@ function shard_of(reply) {
         pinned: shard.machines,
         staged: shard.staged,
         is_staged: number(shard['staged-voters']) > 0,
-        level: number(shard.level),
         keys: number(shard.keys),
         databases: number(shard.databases),
         bytes: number(shard.bytes),

@@ -50,7 +50,7 @@ export function node_problems(name, told, infos) {
     return found;
 }
 
-/* `infos` has the INFO of any nodes. Those of an earlier release do not report a hold at their own level. */
+/* `infos` has the INFO of any nodes. Those of the previous release do not report a hold at their own level. */
 export function upgrade_problems(infos) {
     const held = infos.find((info) => info.upgrade_held === '1');
 

@@ -28,7 +28,6 @@ const rows_of = (reply) => (error_of(reply) ? [] : (fields(reply).rows ?? []));
 const name_of = (name) => shown(name, { chars: 120, is_name: true });
 const is_chosen = (name) => JSON.stringify(name) === JSON.stringify(chosen);
 
-/* A cluster that is being upgraded does not accept the option yet. */
 const in_database = (name, command, ...words) => [command, ...(name === DEFAULT ? [] : ['DATABASE', name]), ...words];
 const query_of = (name) => new URLSearchParams(name === DEFAULT ? {} : { database: name });
 

@@ -33,7 +33,6 @@ function keys(info) {
     ];
 }
 
-/* Earlier releases report 0 from their start until they write to the file. */
 function database_size(info) {
     const bytes = Number(info?.store_file_bytes);
 
@@ -62,7 +61,7 @@ function release(infos, silent) {
     ];
 }
 
-/* Only the node that supplied a backup has its time, and earlier releases do not report it. */
+/* Only the node that supplied a backup has its time. */
 function last_backup(infos, silent, archive) {
     const missing = [...silent, ...ids_where(infos, (info) => info.backup_last_seconds === undefined)];
     const backups = [...infos].map(([id, i]) => ({ ms: i.backup_last_seconds * 1000, source: `from ${nodes([id])}` }));

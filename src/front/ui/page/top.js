@@ -6,12 +6,6 @@ import { run } from './server.js';
 /* A name can be among the first of the cluster without being so on any node. */
 const TOP = ['HF.TOP', 50];
 
-function problem_of(reply) {
-    const error = error_of(reply);
-
-    return /unknown command|can run only/.test(error ?? '') ? 'it or its leader runs an older release' : error;
-}
-
 async function ask_shard(shard, nodes) {
     const asked = nodes.filter((node) => number(node.reachable));
     const id_of = (node) => (shard === (cluster.here.shard ?? 0) ? number(node.id) : `${shard}/${number(node.id)}`);
@@ -20,7 +14,7 @@ async function ask_shard(shard, nodes) {
     return nodes.map((node) => {
         const reply = replies[asked.indexOf(node)];
 
-        return { name: node.name, reply, problem: reply ? problem_of(reply) : 'this node cannot reach it' };
+        return { name: node.name, reply, problem: reply ? error_of(reply) : 'this node cannot reach it' };
     });
 }
 
