@@ -127,7 +127,7 @@ def test_names_stay_text_and_the_metrics_are_bounded_and_have_no_keys():
         for conn in conns:
             conn.call("HGET", key, "x" * 400000)
     until_shown(load, ("keys", {"hex": key.hex()}, "bytes"))
-    assert "secret?[2J?" in tool("top", *at(node))[1]
+    assert r"secret\x1b[2J\xff" in tool("top", *at(node))[1]
     text = node.http("/metrics")[1]
     assert len(re.findall(r"(?m)^holdfast_top_user_bytes{", text)) == 10 and '{user="u%22' in text
     assert f'holdfast_top_slot_bytes{{slot="{slot_of(key)}"}}' in text and "secret%" not in text

@@ -3,7 +3,6 @@
 #include "database/migrate.h"
 
 #include "base/json.h"
-#include "base/line.h"
 #include "base/mem.h"
 #include "database/migration.h"
 #include "pipeline/pipeline.h"
@@ -280,14 +279,6 @@ static void open_element(struct hf_buf *out, const struct job *j)
     hf_json_member(out, "database", j->database, HF_JSON_TOOL);
 }
 
-static void put_printable(struct hf_buf *out, struct hf_slice text)
-{
-    struct hf_line line = {0};
-
-    hf_line_put_escaped(&line, (const char *)text.ptr, text.len, false);
-    hf_buf_put(out, line.text, line.len);
-}
-
 static void clear_progress(const struct run *run)
 {
     if (run->progress.is_terminal && !run->progress.is_quiet)
@@ -299,12 +290,12 @@ static void report_failure(struct run *run, const struct job *j)
     struct hf_buf text = {0}, *json = &run->failures;
 
     if (j->current) {
-        put_printable(&text, W(j->current->name));
+        hf_tool_put_printable(&text, W(j->current->name));
         if (j->line != 0)
             hf_buf_printf(&text, ", line %" PRIu32, j->line);
         hf_buf_printf(&text, ": ");
     }
-    put_printable(&text, hf_buf_slice(&j->error));
+    hf_tool_put_printable(&text, hf_buf_slice(&j->error));
     clear_progress(run);
     hf_tool_error("%s: %.*s%s", j->database, (int)text.len, (const char *)text.data,
                   j->result == UNKNOWN ? "; the migration may or may not have been applied" : "");
@@ -333,7 +324,7 @@ static void report_pending(struct run *run, const struct job *j)
         if (run->is_json)
             hf_json_string(&list, W(run->migrations.at[i].name), HF_JSON_TOOL);
         else
-            put_printable(&list, W(run->migrations.at[i].name));
+            hf_tool_put_printable(&list, W(run->migrations.at[i].name));
     }
     if (run->is_json) {
         open_element(&run->pending, j);

@@ -71,9 +71,6 @@ __attribute__((format(printf, 3, 4))) static bool end(struct session *s, bool is
     va_start(args, format);
     vsnprintf(s->why, sizeof s->why, format, args);
     va_end(args);
-    for (char *c = s->why; *c; c++) /* the text may come from the source */
-        if ((unsigned char)*c < ' ' || *c == 0x7f)
-            *c = '?';
     s->is_fatal = is_fatal;
     return false;
 }
@@ -332,7 +329,7 @@ static void *run(void *arg)
         if (s.link)
             run_session(&s);
         if (*s.why && strcmp(s.why, r->last_trouble) != 0 && !r->is_stopping)
-            hf_tool_error("%s%s", s.why, s.is_fatal ? "" : "; trying again");
+            hf_tool_printable_error("%s%s", s.why, s.is_fatal ? "" : "; trying again");
         memcpy(r->last_trouble, s.why, sizeof s.why);
         set_link(r, s.is_fatal ? FOLLOW_LINK_FAILED : FOLLOW_LINK_DOWN);
         (void)eventfd_write(r->wake_reader, 1);

@@ -4,7 +4,6 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/sql_token.h"
-#include "base/utf8.h"
 #include "data/backup_set.h"
 #include "import/files.h"
 #include "import/table.h"
@@ -213,22 +212,6 @@ static char *name_table(const struct import_operand *o, const struct import_plan
     return name;
 }
 
-/* The names come from the file. */
-static void put_visible(struct hf_buf *out, struct hf_slice text)
-{
-    while (text.len != 0) {
-        uint32_t code;
-        size_t n = hf_utf8_decode(text, &code);
-
-        if (n == 0 || hf_utf8_is_control(code))
-            hf_buf_put_u8(out, '?');
-        else
-            hf_buf_put(out, text.ptr, n);
-        n += n == 0;
-        text = hf_slice(text.ptr + n, text.len - n);
-    }
-}
-
 static void print_csv_result(const struct import *im, const struct csv_import *c)
 {
     struct hf_buf out = {0};
@@ -240,12 +223,12 @@ static void print_csv_result(const struct import *im, const struct csv_import *c
                       c->is_new ? "true" : "false", c->n_rows, c->n_kept, c->is_dry ? "true" : "false");
     } else {
         if (c->is_dry && c->is_new) {
-            put_visible(&out, hf_buf_slice(&c->definition));
+            hf_tool_put_printable(&out, hf_buf_slice(&c->definition));
             hf_buf_printf(&out, ";\n");
         }
         hf_buf_printf(&out, "%" PRIu64 " rows %simported into the %stable \"", c->n_rows, c->is_dry ? "would be " : "",
                       c->is_new ? "new " : "");
-        put_visible(&out, W(c->table));
+        hf_tool_put_printable(&out, W(c->table));
         hf_buf_put_u8(&out, '"');
         if (c->n_kept != 0)
             hf_buf_printf(&out, ", %" PRIu64 " kept as they were", c->n_kept);

@@ -44,8 +44,7 @@ __attribute__((format(printf, 2, 0))) static void put_message(struct hf_buf *out
     char text[4096];
 
     vsnprintf(text, sizeof text, format, args);
-    for (const char *c = text; *c != '\0'; c++)
-        hf_buf_put_u8(out, (uint8_t)*c < ' ' || *c == 0x7f ? ' ' : (uint8_t)*c);
+    hf_tool_put_printable(out, W(text));
 }
 
 void table_note(const struct table_import *t, const char *format, ...)

@@ -74,38 +74,19 @@ static bool show_conversion(void *data, bool is_checking, uint64_t done, uint64_
     return !hf_tool_is_stopped();
 }
 
-/* Names from the file must not control the terminal. */
-static char *make_printable(char *text)
-{
-    for (char *c = text; *c; c++)
-        if ((uint8_t)*c < ' ' || *c == 0x7f)
-            *c = ' ';
-    return text;
-}
-
-static void print_reason(char *why)
-{
-    hf_tool_error("%s; nothing was imported", make_printable(why));
-}
-
 static void print_missing(void *data, const char *table, const char *message)
 {
-    char text[HF_WHY_BYTES];
-
     (void)data;
-    snprintf(text, sizeof text, "%.100s (%.100s)", table, message);
-    hf_tool_error("the table %s was not checked; only a program that uses the SQLite extension can %s",
-                  make_printable(text), hf_dialect_is_missing(message) ? "write to it" : "change all of its rows");
+    hf_tool_printable_error(
+        "the table %.100s (%.100s) was not checked; only a program that uses the SQLite extension can %s", table,
+        message, hf_dialect_is_missing(message) ? "write to it" : "change all of its rows");
 }
 
 static void print_unfinished(void *data, const char *table)
 {
-    char text[128];
-
     (void)data;
-    snprintf(text, sizeof text, "%s", table);
-    hf_tool_error("the table %s was checked only in part, because SQLite has reached its limit of complaints",
-                  make_printable(text));
+    hf_tool_printable_error(
+        "the table %.127s was checked only in part, because SQLite has reached its limit of complaints", table);
 }
 
 /* Adds the voter, if the line of INFO describes one. */
@@ -167,7 +148,7 @@ static bool convert(struct transfer *t, const char *path, const char *name, cons
     if (err == 0 && fstat(t->fd, &st) == 0)
         t->state.n_pages = (uint32_t)(st.st_size / HF_PAGE_SIZE);
     if (err != 0)
-        print_reason(why);
+        hf_tool_printable_error("%s; nothing was imported", why);
     return err == 0;
 }
 

@@ -23,11 +23,10 @@ struct index_check {
     bool lacks_permission;
 };
 
-static void put_printable(struct hf_buf *out, const char *prefix, const char *text)
+static void put_part(struct hf_buf *out, const char *prefix, const char *text)
 {
     hf_buf_printf(out, "%s", *text ? prefix : "");
-    for (; *text; text++)
-        hf_buf_put_u8(out, (uint8_t)*text < ' ' ? ' ' : (uint8_t)*text);
+    hf_tool_put_printable(out, W(text));
 }
 
 /* These errors result from load or limits, not from the data. The members have just verified their disks, so an I/O
@@ -76,14 +75,14 @@ static void report(struct index_check *c, const char *database, const char *tabl
     } else {
         hf_buf_printf(out, "indexes");
         if (c->tool->tenant)
-            put_printable(out, " of the tenant ", c->tool->tenant);
+            put_part(out, " of the tenant ", c->tool->tenant);
         else
-            put_printable(out, " of the database ", database);
-        put_printable(out, ", table ", table);
-        put_printable(out, ": ", out == c->faults ? result : "not checked");
-        put_printable(out, ": ", detail);
+            put_part(out, " of the database ", database);
+        put_part(out, ", table ", table);
+        put_part(out, ": ", out == c->faults ? result : "not checked");
+        put_part(out, ": ", detail);
         if (needs_program(c, detail))
-            put_printable(out, "; run PRAGMA integrity_check in the program to check ", c->indexes);
+            put_part(out, "; run PRAGMA integrity_check in the program to check ", c->indexes);
         hf_buf_put_u8(out, '\n');
     }
     if (warning.len != 0)

@@ -1,6 +1,7 @@
 /* errors.c: prints the tool's errors, and recognizes those of a server. See tools.h. */
 #include "tool/tools.h"
 
+#include "base/utf8.h"
 #include "command/nest.h"
 #include "tool/arguments.h"
 
@@ -33,14 +34,36 @@ void hf_tool_error(const char *format, ...)
 
 void hf_tool_put_printable(struct hf_buf *out, struct hf_slice text)
 {
-    for (size_t i = 0; i < text.len; i++)
-        hf_buf_put_u8(out, text.ptr[i] >= ' ' && text.ptr[i] <= '~' ? text.ptr[i] : '?');
+    for (size_t at = 0, n; at < text.len; at += n) {
+        uint32_t code;
+
+        n = hf_utf8_decode(hf_slice(text.ptr + at, text.len - at), &code);
+        if (n != 0 && !hf_utf8_is_control(code)) {
+            hf_buf_put(out, text.ptr + at, n);
+        } else {
+            hf_buf_printf(out, "\\x%02x", text.ptr[at]);
+            n = 1;
+        }
+    }
+}
+
+void hf_tool_printable_error(const char *format, ...)
+{
+    char text[HF_WHY_BYTES];
+    struct hf_buf line = {0};
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    hf_tool_put_printable(&line, hf_slice_str(text));
+    hf_tool_error("%.*s", (int)line.len, (const char *)line.data);
+    hf_buf_free(&line);
 }
 
 bool hf_tool_fail_once(int *exit, int code, const char *format, ...)
 {
     char text[HF_WHY_BYTES];
-    struct hf_buf line = {0};
     va_list args;
 
     if (*exit != HF_TOOL_OK)
@@ -48,9 +71,7 @@ bool hf_tool_fail_once(int *exit, int code, const char *format, ...)
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    hf_tool_put_printable(&line, hf_slice_str(text));
-    hf_tool_error("%.*s", (int)line.len, (const char *)line.data);
-    hf_buf_free(&line);
+    hf_tool_printable_error("%s", text);
     *exit = code;
     return false;
 }

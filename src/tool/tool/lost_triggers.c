@@ -2,20 +2,16 @@
 #include "tool/lost_triggers.h"
 
 #include "base/json.h"
-#include "base/line.h"
 #include "base/util.h"
 
 #include <inttypes.h>
 
 void hf_lost_trigger_describe(struct hf_buf *out, const struct hf_lost_trigger *lost)
 {
-    struct hf_line line = {0};
-
-    hf_line_put_str(&line, "the table ");
-    hf_line_put_escaped(&line, (const char *)lost->table.ptr, lost->table.len, false);
-    hf_line_put_str(&line, " was rebuilt without its trigger ");
-    hf_line_put_escaped(&line, (const char *)lost->trigger.ptr, lost->trigger.len, false);
-    hf_buf_put(out, line.text, line.len);
+    hf_buf_printf(out, "the table ");
+    hf_tool_put_printable(out, lost->table);
+    hf_buf_printf(out, " was rebuilt without its trigger ");
+    hf_tool_put_printable(out, lost->trigger);
 }
 
 void hf_lost_trigger_put_json(struct hf_buf *out, const struct hf_lost_trigger *lost)

@@ -24,22 +24,17 @@ static void print_bytes(const redisReply *number)
 
 static void print_largest(const char *kind, const redisReply *list)
 {
-    size_t i;
+    for (size_t i = 0, n = hf_tool_count(list); i < n; i++) {
+        struct hf_buf name = {0};
 
-    for (i = 0; i < hf_tool_count(list); i++) {
-        const redisReply *pair = hf_tool_at(list, i);
-        struct hf_slice name = hf_tool_bytes(hf_tool_at(pair, 0));
-
+        hf_tool_put_printable(&name, hf_tool_bytes(hf_tool_at(hf_tool_at(list, i), 0)));
         if (i == 0)
-            printf("largest %s:", kind);
-        fputs(i == 0 ? " " : ", ", stdout);
-        for (size_t k = 0; k < name.len; k++) /* the name of a table may contain control characters */
-            putchar(name.ptr[k] < ' ' || name.ptr[k] == 0x7f ? '?' : name.ptr[k]);
-        putchar(' ');
-        print_bytes(hf_tool_at(pair, 1));
+            printf("largest %s: ", kind);
+        printf("%.*s ", (int)name.len, (const char *)name.data);
+        print_bytes(hf_tool_at(hf_tool_at(list, i), 1));
+        fputs(i + 1 < n ? ", " : "\n", stdout);
+        hf_buf_free(&name);
     }
-    if (i != 0)
-        putchar('\n');
 }
 
 static void print_free(const redisReply *number, const char *text)

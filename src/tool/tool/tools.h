@@ -197,10 +197,11 @@ void hf_tool_print_quoted(struct hf_buf *out, const char *text, size_t n);
 void hf_tool_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* The same, as an expression with the value `result`. It is a macro so that analyzers see that value. */
 #define hf_tool_fail(result, ...) (hf_tool_error(__VA_ARGS__), (result))
-/* If *exit is HF_TOOL_OK, sets it to `code` and prints the message with hf_tool_put_printable, because it may quote a
- * server. Returns false. */
+/* Like hf_tool_error, for a message that quotes a server or a file: it passes through hf_tool_put_printable. */
+void hf_tool_printable_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* If *exit is HF_TOOL_OK, sets it to `code` and calls hf_tool_printable_error. Returns false. */
 bool hf_tool_fail_once(int *exit, int code, const char *format, ...) __attribute__((format(printf, 3, 4)));
-/* Appends a server's text with a question mark for each byte that a terminal might interpret. */
+/* Appends text for a terminal: the bytes of control characters, and those that are not UTF-8, become \xNN. */
 void hf_tool_put_printable(struct hf_buf *out, struct hf_slice text);
 /* Whether the reply, which may be NULL, is an error that begins with the word or words in `code`. NULL matches any
  * error. */

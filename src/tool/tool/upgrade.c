@@ -129,15 +129,9 @@ struct losses {
 static void print_loss(void *data, struct hf_slice pattern, struct hf_slice prefixes)
 {
     struct losses *l = data;
-    char *text = hf_asprintf("the key pattern ~%.*s of user %.*s will no longer reach %.*s", (int)pattern.len,
-                             (const char *)pattern.ptr, (int)l->user.len, (const char *)l->user.ptr, (int)prefixes.len,
-                             (const char *)prefixes.ptr);
 
-    for (char *c = text; *c != '\0'; c++)
-        if ((uint8_t)*c < ' ' || (uint8_t)*c > '~')
-            *c = '?';
-    hf_tool_error("warning: %s", text);
-    hf_free(text);
+    hf_tool_printable_error("warning: the key pattern ~%.*s of user %.*s will no longer reach %.*s", (int)pattern.len,
+                            pattern.ptr, (int)l->user.len, l->user.ptr, (int)prefixes.len, prefixes.ptr);
     l->has_any = true;
 }
 

@@ -234,8 +234,15 @@ static void put_bytes(struct consumer *c, const redisReply *reply)
 {
     struct hf_slice bytes = topics_bytes(reply);
 
+    for (const uint8_t *tab; c->is_terminal && bytes.len != 0 && (tab = memchr(bytes.ptr, '\t', bytes.len));) {
+        size_t n = (size_t)(tab - bytes.ptr);
+
+        hf_tool_put_printable(&c->out, hf_slice(bytes.ptr, n));
+        hf_buf_put_u8(&c->out, '\t');
+        bytes = hf_slice(tab + 1, bytes.len - n - 1);
+    }
     if (c->is_terminal)
-        topics_put_visible(&c->out, bytes, true);
+        hf_tool_put_printable(&c->out, bytes);
     else
         hf_buf_put(&c->out, bytes.ptr, bytes.len);
 }

@@ -62,9 +62,6 @@ int topics_check(const redisReply *reply);
 
 /* ---- output.c ------------------------------------------------------------------------------------ */
 
-/* Appends text for a terminal: control characters and bytes that are not UTF-8 become \xNN. Tabs are kept if
- * keeps_tabs is set. */
-void topics_put_visible(struct hf_buf *out, struct hf_slice text, bool keeps_tabs);
 /* Appends a JSON string, null for a NULL pointer, or {"hex":"..."} for bytes that are not UTF-8. */
 void topics_put_json(struct hf_buf *out, struct hf_slice bytes);
 /* Writes the buffer to standard output and empties it. Returns false on failure, after printing an error unless errno

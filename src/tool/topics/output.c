@@ -4,7 +4,6 @@
 #include "base/assert.h"
 #include "base/err.h"
 #include "base/json.h"
-#include "base/utf8.h"
 #include "base/util.h"
 
 #include <ctype.h>
@@ -12,21 +11,6 @@
 
 #define COLUMNS_MAX 10
 #define PADDING_MAX 80 /* a longer cell does not widen its column */
-
-void topics_put_visible(struct hf_buf *out, struct hf_slice text, bool keeps_tabs)
-{
-    for (size_t at = 0; at < text.len;) {
-        uint32_t code = 0;
-        size_t n = hf_utf8_decode(hf_slice(text.ptr + at, text.len - at), &code);
-
-        if (n == 0 || (hf_utf8_is_control(code) && !(keeps_tabs && code == '\t'))) {
-            hf_buf_printf(out, "\\x%02x", text.ptr[at++]);
-        } else {
-            hf_buf_put(out, text.ptr + at, n);
-            at += n;
-        }
-    }
-}
 
 void topics_put_json(struct hf_buf *out, struct hf_slice bytes)
 {
@@ -79,7 +63,7 @@ static void put_text(struct hf_buf *out, const struct hf_tool *tool, struct hf_s
     if (tool->style == HF_TOOL_JSON)
         topics_put_json(out, text);
     else
-        topics_put_visible(out, text.len != 0 ? text : hf_slice_str("-"), false);
+        hf_tool_put_printable(out, text.len != 0 ? text : hf_slice_str("-"));
 }
 
 void topics_cell_text(struct topics_table *t, struct hf_slice text)
