@@ -5,6 +5,7 @@
 #include "tool/info.h"
 #include "tool/options.h"
 #include "tool/shards.h"
+#include "tool/table.h"
 #include "tool/tools.h"
 
 #include <inttypes.h>
@@ -110,36 +111,28 @@ static const char *role_of(const redisReply *member)
 
 static void print_list(const redisReply *list)
 {
-    int name_width = 4, address_width = 7, client_width = 7;
-    bool has_zones = false;
-    bool has_leader = false;
+    struct hf_buf table = {0};
+    bool has_zones = false, has_leader = false;
 
-    for (size_t i = 0; i < list->elements; i++) {
-        int n = (int)strlen(hf_tool_text(list->element[i], "name"));
-        int a = (int)strlen(hf_tool_text(list->element[i], "address"));
-        int c = (int)strlen(hf_tool_text(list->element[i], "client-address"));
-
+    for (size_t i = 0; i < list->elements; i++)
         has_zones = has_zones || *hf_tool_text(list->element[i], "zone");
-        name_width = n > name_width ? n : name_width;
-        address_width = a > address_width ? a : address_width;
-        client_width = c > client_width ? c : client_width;
-    }
-    printf("%4s  %-*s  %-7s  %-6s  %-*s  %-*s  %-9s %12s %8s %5s%s\n", "ID", name_width, "NAME", "ROLE", "LEADER",
-           address_width, "ADDRESS", client_width, "CLIENTS", "CONNECTED", "MATCH", "LAG", "LEVEL",
-           has_zones ? "  ZONE" : "");
+    hf_buf_printf(&table,
+                  ">  ID\tNAME\tROLE   \tLEADER\tADDRESS\tCLIENTS\tCONNECTED\t>      MATCH\t>    LAG\t>LEVEL%s\n",
+                  has_zones ? "\tZONE" : "");
     for (size_t i = 0; i < list->elements; i++) {
         const redisReply *m = list->element[i];
         const char *clients = hf_tool_text(m, "client-address"), *zone = hf_tool_text(m, "zone");
         char match[24], lag[24], level[24];
 
         has_leader = has_leader || hf_tool_uint(m, "leader");
-        printf("%4" PRIu64 "  %-*s  %-7s  %-6s  %-*s  %-*s  %-9s %12s %8s %5s%s%s\n", hf_tool_uint(m, "id"), name_width,
-               hf_tool_text(m, "name"), role_of(m), hf_tool_uint(m, "leader") ? "yes" : "no", address_width,
-               hf_tool_text(m, "address"), client_width, *clients ? clients : "-",
-               hf_tool_uint(m, "connected") ? "yes" : "no", number_text(m, "match-index", match, sizeof match),
-               number_text(m, "lag", lag, sizeof lag), number_text(m, "level", level, sizeof level),
-               has_zones ? "  " : "", has_zones && !*zone ? "-" : zone);
+        hf_buf_printf(&table, "%" PRIu64 "\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s%s%s\n", hf_tool_uint(m, "id"),
+                      hf_tool_text(m, "name"), role_of(m), hf_tool_uint(m, "leader") ? "yes" : "no",
+                      hf_tool_text(m, "address"), *clients ? clients : "-", hf_tool_uint(m, "connected") ? "yes" : "no",
+                      number_text(m, "match-index", match, sizeof match), number_text(m, "lag", lag, sizeof lag),
+                      number_text(m, "level", level, sizeof level), has_zones ? "\t" : "",
+                      has_zones && !*zone ? "-" : zone);
     }
+    hf_table_print(&table);
     if (!has_leader)
         printf("\nThis node knows of no leader.\n");
     if (has_zones)

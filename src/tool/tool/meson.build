@@ -28,6 +28,7 @@ sources = files(
   'space_status.c',
   'sql_database.c',
   'status.c',
+  'table.c',
   'targets.c',
   'tenants.c',
   'terminal.c',

@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "tool/info.h"
+#include "tool/table.h"
 #include "tool/tools.h"
 
 #include <inttypes.h>
@@ -11,7 +12,6 @@
 
 #define SAMPLE_MS         500
 #define SAMPLE_TIMEOUT_MS 5000u
-#define COLUMNS           10
 #define SLOTS_WIDTH       24 /* more ranges are shown as a number of slots */
 
 static const char *const roles[] = {"idle", "assigned", "learner", "spare", "voter"};
@@ -186,16 +186,19 @@ void hf_shard_view_free(struct hf_shard_view *v)
 }
 
 /* The counters are those of the leader, so they are comparable only while it stays the same. */
-static void put_rate(const struct hf_shard_view *v, uint32_t k, bool of_writes, const char *unknown, struct hf_buf *out)
+static bool has_rates(const struct hf_shard_view *v, uint32_t k)
 {
     const struct hf_listed_shard *now = &v->now->shards[k], *before = v->before ? &v->before->shards[k] : NULL;
 
-    if (!before || !*now->leader || strcmp(before->leader, now->leader) != 0 || now->writes < before->writes ||
-        now->reads < before->reads)
-        hf_buf_printf(out, "%s", unknown);
-    else
-        hf_buf_printf(out, "%" PRIu64,
-                      (of_writes ? now->writes - before->writes : now->reads - before->reads) * 1000 / v->interval_ms);
+    return before && *now->leader && strcmp(before->leader, now->leader) == 0 && now->writes >= before->writes &&
+           now->reads >= before->reads;
+}
+
+static uint64_t rate_of(const struct hf_shard_view *v, uint32_t k, bool of_writes)
+{
+    const struct hf_listed_shard *now = &v->now->shards[k], *before = &v->before->shards[k];
+
+    return (of_writes ? now->writes - before->writes : now->reads - before->reads) * 1000 / v->interval_ms;
 }
 
 /* ---- text ---------------------------------------------------------------------------------------------- */
@@ -218,55 +221,32 @@ static void put_nodes(const struct hf_listing *l, uint32_t k, struct hf_buf *out
     }
 }
 
-static void put_row(const struct hf_shard_view *v, uint32_t k, struct hf_buf cells[COLUMNS])
+#define OR_DASH(buf) (buf).len ? (int)(buf).len : 1, (buf).len ? (const char *)(buf).data : "-"
+
+static void put_row(const struct hf_shard_view *v, uint32_t k, struct hf_buf *table)
 {
     const struct hf_listed_shard *s = &v->now->shards[k];
+    struct hf_buf slots = {0}, nodes = {0};
     char size[32];
 
-    hf_buf_printf(&cells[0], "%" PRIu32, k);
-    hf_slots_format(&s->slots, &cells[1]);
-    if (cells[1].len > SLOTS_WIDTH) {
-        cells[1].len = 0;
-        hf_buf_printf(&cells[1], "%" PRIu32 " slots", hf_slots_count(&s->slots));
-    }
-    hf_buf_printf(&cells[2], "%s", states[s->state]);
-    if (s->state != HF_LISTED_UNREACHABLE) {
-        hf_tool_format_bytes(size, sizeof size, s->bytes);
-        hf_buf_printf(&cells[3], "%" PRIu64, s->keys);
-        hf_buf_printf(&cells[4], "%" PRIu64, s->databases);
-        hf_buf_printf(&cells[5], "%s", size);
-    }
-    put_rate(v, k, true, "", &cells[6]);
-    put_rate(v, k, false, "", &cells[7]);
-    hf_buf_printf(&cells[8], "%s", s->leader);
-    put_nodes(v->now, k, &cells[9]);
-}
-
-static void print_table(const struct hf_shard_view *v)
-{
-    static const char *const titles[COLUMNS] = {"SHARD", "SLOTS",    "STATE",   "KEYS",   "DATABASES",
-                                                "SIZE",  "WRITES/S", "READS/S", "LEADER", "NODES"};
-    static const char alignments[] = "rllrrrrrll";
-    size_t n_cells = ((size_t)v->now->n_shards + 1) * COLUMNS;
-    struct hf_buf *cells = hf_calloc(n_cells, sizeof *cells);
-    int widths[COLUMNS] = {0};
-
-    for (uint32_t k = 0; k < v->now->n_shards; k++)
-        put_row(v, k, &cells[((size_t)k + 1) * COLUMNS]);
-    for (size_t i = 0; i < n_cells; i++) {
-        if (cells[i].len == 0)
-            hf_buf_printf(&cells[i], "%s", i < COLUMNS ? titles[i] : "-");
-        if ((int)cells[i].len > widths[i % COLUMNS] && i % COLUMNS != COLUMNS - 1)
-            widths[i % COLUMNS] = (int)cells[i].len;
-    }
-    for (size_t i = 0; i < n_cells; i++) {
-        size_t column = i % COLUMNS;
-
-        printf("%*.*s%s", alignments[column] == 'r' ? widths[column] : -widths[column], (int)cells[i].len,
-               (const char *)cells[i].data, column == COLUMNS - 1 ? "\n" : "  ");
-        hf_buf_free(&cells[i]);
-    }
-    hf_free(cells);
+    hf_slots_format(&s->slots, &slots);
+    if (slots.len > SLOTS_WIDTH)
+        hf_buf_printf(table, "%" PRIu32 "\t%" PRIu32 " slots", k, hf_slots_count(&s->slots));
+    else
+        hf_buf_printf(table, "%" PRIu32 "\t%.*s", k, OR_DASH(slots));
+    hf_tool_format_bytes(size, sizeof size, s->bytes);
+    if (s->state == HF_LISTED_UNREACHABLE)
+        hf_buf_printf(table, "\t%s\t-\t-\t-", states[s->state]);
+    else
+        hf_buf_printf(table, "\t%s\t%" PRIu64 "\t%" PRIu64 "\t%s", states[s->state], s->keys, s->databases, size);
+    if (has_rates(v, k))
+        hf_buf_printf(table, "\t%" PRIu64 "\t%" PRIu64, rate_of(v, k, true), rate_of(v, k, false));
+    else
+        hf_buf_printf(table, "\t-\t-");
+    put_nodes(v->now, k, &nodes);
+    hf_buf_printf(table, "\t%s\t%.*s\n", *s->leader ? s->leader : "-", OR_DASH(nodes));
+    hf_buf_free(&slots);
+    hf_buf_free(&nodes);
 }
 
 static void print_notes(const struct hf_listing *l, uint32_t k)
@@ -316,7 +296,10 @@ void hf_shard_view_print(const struct hf_shard_view *v)
     const struct hf_listing *l = v->now;
     struct hf_buf text = {0};
 
-    print_table(v);
+    hf_buf_printf(&text, ">SHARD\tSLOTS\tSTATE\t>KEYS\t>DATABASES\t>SIZE\t>WRITES/S\t>READS/S\tLEADER\tNODES\n");
+    for (uint32_t k = 0; k < l->n_shards; k++)
+        put_row(v, k, &text);
+    hf_table_print(&text);
     for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++)
         if (n->role == HF_LISTED_IDLE)
             hf_buf_printf(&text, "%s%s", text.len != 0 ? ", " : "", n->name);
@@ -403,9 +386,9 @@ void hf_shard_view_put_shard(const struct hf_shard_view *v, uint32_t shard, stru
                   ",\"keys\":%" PRIu64 ",\"databases\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"common_lag\":%" PRIu64
                   ",\"writes_per_second\":",
                   s->keys, s->databases, s->bytes, s->common_lag);
-    put_rate(v, shard, true, "null", out);
+    hf_buf_printf(out, has_rates(v, shard) ? "%" PRIu64 : "null", has_rates(v, shard) ? rate_of(v, shard, true) : 0);
     hf_buf_printf(out, ",\"reads_per_second\":");
-    put_rate(v, shard, false, "null", out);
+    hf_buf_printf(out, has_rates(v, shard) ? "%" PRIu64 : "null", has_rates(v, shard) ? rate_of(v, shard, false) : 0);
     hf_buf_printf(out, ",\"nodes\":");
     put_json_nodes(v->now, shard, out);
 }

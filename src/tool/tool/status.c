@@ -13,6 +13,7 @@
 #include "tool/shards.h"
 #include "tool/site_status.h"
 #include "tool/space_status.h"
+#include "tool/table.h"
 #include "tool/tier_status.h"
 #include "tool/tools.h"
 
@@ -565,26 +566,24 @@ static const char *address_of(const struct node *node, char *out, size_t cap)
     return out;
 }
 
-static void print_node(const struct node *node, int name_width, int width)
+static void put_node(struct hf_buf *table, const struct node *node)
 {
-    char address[300], id[24] = "?", memory[32], up[32], journal[32], limit[32], both[72];
-    const char *name = *node->name ? node->name : "-";
+    char address[300], id[24] = "?", up[32], journal[32], limit[32];
 
     if (node->id)
         snprintf(id, sizeof id, "%" PRIu64, node->id);
+    hf_buf_printf(table, "%s\t%s\t%s\t", id, *node->name ? node->name : "-", address_of(node, address, sizeof address));
     if (!node->is_answering) {
-        printf("%4s  %-*s  %-*s  %-11s %6s %12s %12s %8s %8s %8s  %-19s %8s", id, name_width, name, width,
-               address_of(node, address, sizeof address), node->state, "-", "-", "-", "-", "-", "-", "-", "-");
+        hf_buf_printf(table, "%s\t-\t-\t-\t-\t-\t-\t-\t-", node->state);
         return;
     }
-    snprintf(memory, sizeof memory, "%" PRIu64 " MB", (node->rss_bytes + (1u << 19)) >> 20);
     hf_tool_format_bytes(journal, sizeof journal, node->journal_bytes);
     hf_tool_format_bytes(limit, sizeof limit, node->journal_bytes_max);
-    snprintf(both, sizeof both, "%s of %s", journal, node->journal_bytes_max ? limit : "?");
     format_duration(up, sizeof up, node->uptime_s);
-    printf("%4s  %-*s  %-*s  %-11s %6" PRIu64 " %12" PRIu64 " %12" PRIu64 " %8" PRIu64 " %8" PRIu64 " %8s  %-19s %8s",
-           id, name_width, name, width, node->address, role_of(node), node->term, node->commit_index,
-           node->applied_index, node->lag, node->clients, memory, both, up);
+    hf_buf_printf(table,
+                  "%s\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 " MB\t%s of %s\t%s",
+                  role_of(node), node->term, node->commit_index, node->applied_index, node->lag, node->clients,
+                  (node->rss_bytes + (1u << 19)) >> 20, journal, node->journal_bytes_max ? limit : "?", up);
 }
 
 static unsigned percent_of(const struct copy *copy)
@@ -795,36 +794,30 @@ static void print_connections(const struct node *node)
 static void print_table(const struct survey *s)
 {
     uint32_t n_answering = 0, n_nodes = 0;
-    int width = 7, name_width = 4, n;
+    struct hf_buf table = {0};
     bool has_zones = false;
-    char address[300];
 
-    for (uint32_t i = 0; i < s->n; i++) {
-        const struct node *node = &s->nodes[i];
-
-        if (node->is_duplicate)
-            continue;
-        n = (int)strlen(address_of(node, address, sizeof address));
-        has_zones = has_zones || *node->zone;
-        width = n > width ? n : width;
-        name_width = (int)strlen(node->name) > name_width ? (int)strlen(node->name) : name_width;
-    }
+    for (uint32_t i = 0; i < s->n; i++)
+        has_zones = has_zones || (!s->nodes[i].is_duplicate && *s->nodes[i].zone);
     if (info_number(s, "raft_drill") != 0)
         printf("DRILL: these nodes are copies. They have no archive, and only read the tier.\n");
-    printf("%4s  %-*s  %-*s  %-11s %6s %12s %12s %8s %8s %8s  %-19s %8s  %7s%s\n", "NODE", name_width, "NAME", width,
-           "ADDRESS", "ROLE", "TERM", "COMMIT", "APPLIED", "LAG", "CLIENTS", "MEMORY", "JOURNAL", "UP", "SQLITE",
-           has_zones ? "  ZONE" : "");
+    hf_buf_printf(
+        &table,
+        ">NODE\tNAME\tADDRESS\tROLE       \t> TERM\t>     COMMIT\t>    APPLIED\t>    LAG\t>CLIENTS\t> MEMORY\t"
+        "JOURNAL            \t>     UP\t> SQLITE%s\n",
+        has_zones ? "\tZONE" : "");
     for (uint32_t i = 0; i < s->n; i++) {
         if (s->nodes[i].is_duplicate)
             continue;
         n_nodes++;
         n_answering += s->nodes[i].is_answering;
-        print_node(&s->nodes[i], name_width, width);
-        printf("  %7s", *s->nodes[i].sqlite_version ? s->nodes[i].sqlite_version : "-");
+        put_node(&table, &s->nodes[i]);
+        hf_buf_printf(&table, "\t%s", *s->nodes[i].sqlite_version ? s->nodes[i].sqlite_version : "-");
         if (has_zones)
-            printf("  %s", *s->nodes[i].zone ? s->nodes[i].zone : "-");
-        printf("\n");
+            hf_buf_printf(&table, "\t%s", *s->nodes[i].zone ? s->nodes[i].zone : "-");
+        hf_buf_put_u8(&table, '\n');
     }
+    hf_table_print(&table);
     printf("\n");
     print_copies(s);
     for (uint32_t i = 0; i < s->n; i++)

@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 #include "base/mem.h"
+#include "tool/table.h"
 #include "tool/targets.h"
 
 #include <inttypes.h>
@@ -212,38 +213,32 @@ static void put_json(struct hf_buf *out, int kind, const struct row *rows, size_
     hf_buf_put_u8(out, ']');
 }
 
-/* A table has this column only if a row needs it. */
-static void put_tenant(struct hf_buf *out, struct hf_slice name, size_t width)
-{
-    if (width == 0)
-        return;
-    hf_tool_put_printable(out, name);
-    hf_buf_printf(out, "%*s", (int)((width > strlen("TENANT") ? width : strlen("TENANT")) + 2 - name.len), "");
-}
-
 static void put_table(struct hf_buf *out, int kind, const struct row *rows, size_t n)
 {
-    size_t width = 0;
+    struct hf_buf table = {0};
+    bool has_tenants = false;
 
     if (n == 0)
         return;
     for (const struct row *r = rows; r < rows + n; r++)
-        width = r->tenant.len > width ? r->tenant.len : width;
-    hf_buf_printf(out, "\n%10s %10s %10s %7s  ", "READS/S", "WRITES/S", "BYTES/S", "BUSY");
-    put_tenant(out, hf_slice_str("TENANT"), width);
-    hf_buf_printf(out, "%s\n", titles[kind]);
+        has_tenants |= r->tenant.len != 0;
+    hf_buf_printf(&table, ">   READS/S\t> WRITES/S\t>  BYTES/S\t>  BUSY\t%s%s\n", has_tenants ? "TENANT\t" : "",
+                  titles[kind]);
     for (const struct row *r = rows; r < rows + n; r++) {
         char bytes[32];
 
         hf_tool_format_bytes(bytes, sizeof bytes, (uint64_t)r->of[BYTES]);
-        hf_buf_printf(out, "%10.2f %10.2f %10s %6.1f%%  ", r->of[REQUESTS] - r->writes, r->writes, bytes,
+        hf_buf_printf(&table, "%.2f\t%.2f\t%s\t%.1f%%\t", r->of[REQUESTS] - r->writes, r->writes, bytes,
                       100 * r->of[BUSY]);
-        put_tenant(out, r->tenant.len != 0 ? r->tenant : hf_slice_str("-"), width);
+        hf_tool_put_printable(&table, r->tenant);
+        hf_buf_printf(&table, "%s", r->tenant.len != 0 ? "\t" : has_tenants ? "-\t" : "");
         if (kind == KEYS)
-            hf_buf_printf(out, "%2" PRIu64 "  ", r->database);
-        hf_tool_put_printable(out, r->name);
-        hf_buf_put_u8(out, '\n');
+            hf_buf_printf(&table, "%2" PRIu64 "  ", r->database);
+        hf_tool_put_printable(&table, r->name);
+        hf_buf_put_u8(&table, '\n');
     }
+    hf_buf_put_u8(out, '\n');
+    hf_table_put(out, &table);
 }
 
 static void put_nodes_as_json(struct hf_buf *out, const struct top *top)

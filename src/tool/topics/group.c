@@ -51,7 +51,7 @@ static const char *const offset_columns[] = {"topic", "partition", "offset", "en
 
 static struct topics_table table_of(const struct call *c, const char *const *columns, const redisReply *maps)
 {
-    struct topics_table table = {c->request.tool, columns, {0}};
+    struct topics_table table = {.tool = c->request.tool, .columns = columns};
 
     for (size_t i = 0; i < hf_tool_count(maps); i++)
         topics_row(&table, hf_tool_at(maps, i));
@@ -132,7 +132,7 @@ static int run_describe(struct call *c)
     static const char *const fields[] = {"name", "state", "generation", "protocol", "lag", NULL};
     static const char *const of_member[] = {"id", "instance", "host", "assignment", NULL};
     struct topics_request *r = &c->request;
-    struct topics_table members = {r->tool, of_member, {0}}, offsets;
+    struct topics_table members = {.tool = r->tool, .columns = of_member}, offsets;
     struct hf_buf out = {0};
     const redisReply *list;
     int code = ask_group(c);
@@ -288,7 +288,7 @@ static void add_predicted_row(struct topics_table *table, const struct call *c, 
 static int predict_reset(struct call *c)
 {
     struct topics_request *r = &c->request;
-    struct topics_table table = {r->tool, reset_columns, {0}};
+    struct topics_table table = {.tool = r->tool, .columns = reset_columns};
     int code;
 
     topics_add(&r->words, "sss", "HF.TOPIC", "OFFSETS", c->operands[2]);
@@ -318,7 +318,7 @@ static int predict_reset(struct call *c)
 
 static int reset(struct call *c)
 {
-    struct topics_table table = {c->request.tool, reset_columns, {0}};
+    struct topics_table table = {.tool = c->request.tool, .columns = reset_columns};
     int code = c->target == TO_TIME ? reset_to_time(c) : reset_to_offset(c);
 
     if (code == HF_TOOL_OK)

@@ -75,6 +75,8 @@ struct topics_table {
     const struct hf_tool *tool;
     const char *const *columns;
     struct hf_buf cells;
+    unsigned column;  /* of the next cell */
+    unsigned numbers; /* a bit for each column that has a number */
 };
 void topics_cell_text(struct topics_table *t, struct hf_slice text);
 void topics_cell_int(struct topics_table *t, int64_t value);

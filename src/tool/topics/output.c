@@ -1,16 +1,12 @@
 /* output.c: text, tables and JSON on standard output. */
 #include "topics/internal.h"
 
-#include "base/assert.h"
 #include "base/err.h"
 #include "base/json.h"
-#include "base/util.h"
+#include "tool/table.h"
 
 #include <ctype.h>
 #include <errno.h>
-
-#define COLUMNS_MAX 10
-#define PADDING_MAX 80 /* a longer cell does not widen its column */
 
 void topics_put_json(struct hf_buf *out, struct hf_slice bytes)
 {
@@ -45,17 +41,19 @@ int topics_print(struct hf_buf *out)
 
 /* ---- tables -------------------------------------------------------------------------------------- */
 
-/* A cell is stored as a byte that is 1 for a number, and its final text with a length. */
-static size_t begin_cell(struct topics_table *t, bool is_number)
+/* The cells are stored as the text of table.h without its titles, or as the elements of a JSON array. */
+static void begin_cell(struct topics_table *t, bool is_number)
 {
-    hf_buf_put_u8(&t->cells, is_number);
-    hf_buf_put_u32(&t->cells, 0);
-    return t->cells.len;
-}
-
-static void end_cell(struct topics_table *t, size_t start)
-{
-    hf_store_u32(t->cells.data + start - 4, (uint32_t)(t->cells.len - start));
+    if (t->tool->style == HF_TOOL_JSON)
+        hf_buf_printf(&t->cells, "%s\"%s\":",
+                      t->column != 0      ? ","
+                      : t->cells.len != 0 ? "},{"
+                                          : "{",
+                      t->columns[t->column]);
+    else
+        hf_buf_put_u8(&t->cells, t->column != 0 ? '\t' : '\n');
+    t->numbers |= (unsigned)is_number << t->column;
+    t->column = t->columns[t->column + 1] ? t->column + 1 : 0;
 }
 
 static void put_text(struct hf_buf *out, const struct hf_tool *tool, struct hf_slice text)
@@ -68,18 +66,14 @@ static void put_text(struct hf_buf *out, const struct hf_tool *tool, struct hf_s
 
 void topics_cell_text(struct topics_table *t, struct hf_slice text)
 {
-    size_t start = begin_cell(t, false);
-
+    begin_cell(t, false);
     put_text(&t->cells, t->tool, text);
-    end_cell(t, start);
 }
 
 void topics_cell_int(struct topics_table *t, int64_t value)
 {
-    size_t start = begin_cell(t, true);
-
+    begin_cell(t, true);
     hf_buf_printf(&t->cells, "%lld", (long long)value);
-    end_cell(t, start);
 }
 
 void topics_cell(struct topics_table *t, const redisReply *value)
@@ -108,78 +102,17 @@ void topics_row(struct topics_table *t, const redisReply *map)
         topics_cell_field(t, map, *column);
 }
 
-static void put_objects(struct hf_buf *out, const struct topics_table *t)
-{
-    struct hf_reader in = hf_reader(hf_buf_slice(&t->cells));
-
-    hf_buf_put_u8(out, '[');
-    while (hf_reader_left(&in) != 0) {
-        for (size_t i = 0; t->columns[i]; i++) {
-            struct hf_slice cell;
-
-            (void)hf_read_u8(&in);
-            cell = hf_read_slice(&in);
-            hf_buf_printf(out, "%c\"%s\":", i == 0 ? '{' : ',', t->columns[i]);
-            hf_buf_put(out, cell.ptr, cell.len);
-        }
-        hf_buf_printf(out, hf_reader_left(&in) != 0 ? "}," : "}");
-    }
-    hf_buf_put_u8(out, ']');
-}
-
-struct layout {
-    size_t n, widths[COLUMNS_MAX];
-    bool is_number[COLUMNS_MAX];
-};
-
-static size_t width_of(struct hf_slice text)
-{
-    size_t n = 0;
-
-    for (size_t i = 0; i < text.len; i++)
-        n += (text.ptr[i] & 0xc0) != 0x80;
-    return n;
-}
-
-static void put_padded(struct hf_buf *out, const struct layout *l, size_t i, struct hf_slice text)
-{
-    size_t width = width_of(text);
-    int padding = width < l->widths[i] ? (int)(l->widths[i] - width) : 0;
-
-    hf_buf_printf(out, "%*s", l->is_number[i] ? padding : 0, "");
-    hf_buf_put(out, text.ptr, text.len);
-    if (i + 1 == l->n)
-        hf_buf_put_u8(out, '\n');
-    else
-        hf_buf_printf(out, "%*s", 2 + (l->is_number[i] ? 0 : padding), "");
-}
-
 static void put_lines(struct hf_buf *out, const struct topics_table *t)
 {
-    struct hf_reader in = hf_reader(hf_buf_slice(&t->cells));
-    struct layout l = {0};
-    size_t start = out->len;
+    struct hf_buf text = {0};
 
-    for (; t->columns[l.n]; l.n++)
-        l.widths[l.n] = strlen(t->columns[l.n]);
-    HF_ASSERT(l.n != 0);
-    for (size_t i = 0; hf_reader_left(&in) != 0; i = (i + 1) % l.n) {
-        size_t width;
-
-        l.is_number[i] |= hf_read_u8(&in) != 0;
-        width = width_of(hf_read_slice(&in));
-        if (width > l.widths[i] && width <= PADDING_MAX)
-            l.widths[i] = width;
-    }
-    for (size_t i = 0; i < l.n; i++)
-        put_padded(out, &l, i, hf_slice_str(t->columns[i]));
-    for (; start < out->len; start++)
-        out->data[start] = (uint8_t)toupper(out->data[start]);
-    in = hf_reader(hf_buf_slice(&t->cells));
-    for (size_t i = 0; hf_reader_left(&in) != 0; i = (i + 1) % l.n) {
-        (void)hf_read_u8(&in);
-        put_padded(out, &l, i, hf_read_slice(&in));
-    }
+    for (unsigned i = 0; t->columns[i]; i++)
+        hf_buf_printf(&text, "%s%s%s", i != 0 ? "\t" : "", t->numbers >> i & 1 ? ">" : "", t->columns[i]);
+    for (size_t i = 0; i < text.len; i++)
+        text.data[i] = (uint8_t)toupper(text.data[i]);
+    hf_buf_put(&text, t->cells.data, t->cells.len);
+    hf_buf_put_u8(&text, '\n');
+    hf_table_put(out, &text);
 }
 
 void topics_put_table(struct hf_buf *out, struct topics_table *t)
@@ -189,8 +122,9 @@ void topics_put_table(struct hf_buf *out, struct topics_table *t)
     if (t->tool->style != HF_TOOL_JSON) {
         put_lines(out, t);
     } else {
-        put_objects(out, t);
-        hf_buf_put(out, "\n", is_whole);
+        hf_buf_put_u8(out, '[');
+        hf_buf_put(out, t->cells.data, t->cells.len);
+        hf_buf_printf(out, "%s]%s", t->cells.len != 0 ? "}" : "", is_whole ? "\n" : "");
     }
     hf_buf_free(&t->cells);
 }

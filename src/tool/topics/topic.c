@@ -56,7 +56,7 @@ static int run_list(struct call *c)
 {
     static const char *const columns[] = {"name", "partitions", "bytes", NULL};
     struct topics_request *r = &c->request, details = {.tool = r->tool};
-    struct topics_table table = {r->tool, columns, {0}};
+    struct topics_table table = {.tool = r->tool, .columns = columns};
     struct hf_buf out = {0};
     int code;
 
@@ -95,7 +95,8 @@ static int run_describe(struct call *c)
     static const char *const with_shards[] = {"partition", "first", "stable", "end", "bytes", "slot", "shard", NULL};
     static const char *const of_setting[] = {"setting", "value", "source", NULL};
     struct topics_request *r = &c->request;
-    struct topics_table partitions = {r->tool, of_partition, {0}}, settings = {r->tool, of_setting, {0}};
+    struct topics_table partitions = {.tool = r->tool, .columns = of_partition},
+                        settings = {.tool = r->tool, .columns = of_setting};
     struct hf_buf out = {0};
     int code;
 
