@@ -43,7 +43,7 @@ static void add_notices(void *data, const struct hf_tool_sql_database *database)
 
         if (all->tool->style == HF_TOOL_JSON) {
             hf_buf_put(&all->text, ",", all->n != 0);
-            hf_lost_trigger_put_json(&all->text, &lost);
+            hf_json_put(&all->text, hf_lost_trigger_json(&lost));
         } else {
             hf_buf_printf(&all->text, "%s: ", name);
             hf_lost_trigger_describe(&all->text, &lost);

@@ -1,9 +1,9 @@
 /* rebalance.c: the command lines of `holdfast rebalance` and `holdfast shard`. */
-#include "base/json.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "rebalance/run.h"
 #include "tool/client.h"
+#include "tool/json.h"
 
 #include <inttypes.h>
 
@@ -141,33 +141,21 @@ int hf_tool_rebalance(struct hf_tool *tool, int argc, char **argv)
 
 /* ---- holdfast shard ------------------------------------------------------------------------------------ */
 
-static int print_json(struct hf_buf *out)
-{
-    printf("{%.*s}\n", (int)out->len, (const char *)out->data);
-    hf_buf_free(out);
-    return HF_TOOL_OK;
-}
-
 static int run_list(struct hf_tool *tool)
 {
     int code = HF_TOOL_OK;
     struct hf_listing *l = rebalance_list(tool, &code);
     struct hf_shard_view view;
-    struct hf_buf out = {0};
 
     if (!l)
         return code;
     hf_shard_view_sample(&view, tool, tool->link_server, l);
     if (tool->style == HF_TOOL_JSON) {
-        hf_shard_view_put_cluster(&view, &out);
-        hf_buf_printf(&out, ",\"shards\":[");
-        for (uint32_t k = 0; k < view.now->n_shards; k++) {
-            hf_buf_printf(&out, "%s{", k != 0 ? "," : "");
-            hf_shard_view_put_shard(&view, k, &out);
-            hf_buf_put_u8(&out, '}');
-        }
-        hf_buf_put_u8(&out, ']');
-        print_json(&out);
+        json_t *shards = json_array();
+
+        for (uint32_t k = 0; k < view.now->n_shards; k++)
+            json_array_append_new(shards, hf_shard_view_shard_json(&view, k));
+        hf_json_print(HF_JSON_ADD(hf_shard_view_add_json(&view, json_object()), JSON("shards", shards)));
     } else {
         hf_shard_view_print(&view);
     }
@@ -181,7 +169,6 @@ static int run_find(struct hf_tool *tool, const char *name)
     struct hf_listing *l = rebalance_list(tool, &code);
     uint32_t slot, k;
     const struct hf_listed_node *leader;
-    struct hf_buf out = {0};
 
     if (!l)
         return code;
@@ -191,10 +178,8 @@ static int run_find(struct hf_tool *tool, const char *name)
     k = hf_listing_owner(l, slot);
     leader = hf_listing_find(l, l->shards[k].leader);
     if (tool->style == HF_TOOL_JSON) {
-        hf_buf_printf(&out, "\"slot\":%" PRIu32 ",\"shard\":%" PRIu32, slot, k);
-        hf_json_member(&out, "leader", leader ? leader->name : "", HF_JSON_TOOL);
-        hf_json_member(&out, "address", leader ? leader->address : "", HF_JSON_TOOL);
-        print_json(&out);
+        hf_json_print(HF_JSON_OBJECT(JSON("slot", slot), JSON("shard", k), JSON("leader", leader ? leader->name : ""),
+                                     JSON("address", leader ? leader->address : "")));
     } else if (leader) {
         printf("slot %" PRIu32 ", shard %" PRIu32 ", leader %s at %s\n", slot, k, leader->name, leader->address);
     } else {

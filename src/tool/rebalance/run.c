@@ -2,11 +2,11 @@
  * it has sent, and does not have to know whether a command without a reply was executed. */
 #include "rebalance/run.h"
 
-#include "base/json.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "tool/client.h"
 #include "tool/info.h"
+#include "tool/json.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -33,7 +33,7 @@ struct run {
     uint32_t n_done;     /* steps of all plans */
     bool has_checked_first_split, has_sent, is_terminal, has_line;
     bool is_undoing;
-    struct hf_buf json; /* the steps */
+    json_t *steps;
     int code;
 };
 
@@ -184,28 +184,20 @@ static void unlock(struct run *r)
 
 /* ---- output -------------------------------------------------------------------------------------------- */
 
-static void put_json(struct hf_buf *out, const struct rebalance_step *step)
+static json_t *step_json(const struct rebalance_step *step)
 {
     static const char *const kinds[] = {
         [REBALANCE_AWAIT] = "wait",  [REBALANCE_MOVE] = "move",  [REBALANCE_SPLIT] = "split",
         [REBALANCE_PIN] = "pin",     [REBALANCE_LEAD] = "lead",  [REBALANCE_END] = "end",
         [REBALANCE_LEARN] = "learn", [REBALANCE_ZONES] = "zones"};
+    bool is_split = step->kind == REBALANCE_SPLIT, changes_votes = step->promotes || step->demotes;
 
-    hf_buf_printf(out, "%s{\"kind\":\"%s\",\"shard\":%" PRIu32, out->len != 0 ? "," : "", kinds[step->kind],
-                  step->shard);
-    if (step->kind == REBALANCE_SPLIT) {
-        hf_buf_printf(out, ",\"child\":%" PRIu32 ",\"slots\":\"", step->child);
-        hf_slots_format(&step->slots, out);
-        hf_buf_put_u8(out, '"');
-    }
-    if (*step->from)
-        hf_json_member(out, "from", step->from, HF_JSON_TOOL);
-    if (step->promotes || step->demotes)
-        hf_buf_printf(out, ",\"promotes\":%s,\"demotes\":%s", step->promotes ? "true" : "false",
-                      step->demotes ? "true" : "false");
-    hf_buf_printf(out, ",\"to\":");
-    hf_names_put_json(step->names, out);
-    hf_buf_printf(out, ",\"copy_bytes\":%" PRIu64 "}", step->bytes);
+    return HF_JSON_OBJECT(
+        JSON("kind", kinds[step->kind]), JSON("shard", step->shard), JSON_IF(is_split, "child", step->child),
+        JSON_IF(is_split, "slots", hf_slots_json(&step->slots)), JSON_IF(*step->from, "from", step->from),
+        JSON_IF(changes_votes, "promotes", json_boolean(step->promotes)),
+        JSON_IF(changes_votes, "demotes", json_boolean(step->demotes)), JSON("to", hf_names_json(step->names)),
+        JSON("copy_bytes", step->bytes));
 }
 
 /* With --json, the lines are progress, and go to stderr. */
@@ -249,10 +241,10 @@ static void print_result(const struct run *r)
     if (r->code == HF_TOOL_OK && *r->plan.lack)
         hf_tool_error("warning: %s", r->plan.lack);
     if (r->tool->style == HF_TOOL_JSON)
-        printf("{\"ok\":%s,\"dry_run\":%s,\"shards\":%" PRIu32 ",\"steps\":[%.*s]}\n",
-               r->code == HF_TOOL_OK ? "true" : "false", o->is_dry_run ? "true" : "false",
-               r->code == HF_TOOL_OK || !r->listing ? n_shards : r->listing->n_shards, (int)r->json.len,
-               r->json.len != 0 ? (const char *)r->json.data : "");
+        hf_json_print(
+            HF_JSON_OBJECT(JSON_FLAG("ok", r->code == HF_TOOL_OK), JSON_FLAG("dry_run", o->is_dry_run),
+                           JSON("shards", r->code == HF_TOOL_OK || !r->listing ? n_shards : r->listing->n_shards),
+                           JSON("steps", json_incref(r->steps))));
     if (r->code != HF_TOOL_OK && r->has_sent)
         hf_tool_error("the rebalance is incomplete; run the command again to continue it");
     if (r->code != HF_TOOL_OK || r->tool->style == HF_TOOL_JSON)
@@ -595,7 +587,7 @@ static void run_plans(struct run *r)
             print_step(r, i);
             if (!carry_out(r, &r->plan.steps[i]))
                 break;
-            put_json(&r->json, &r->plan.steps[i]);
+            json_array_append_new(r->steps, step_json(&r->plan.steps[i]));
             r->n_done++;
         }
         r->goal.is_continued = true;
@@ -653,7 +645,7 @@ static void print_plan(struct run *r)
 {
     for (uint32_t i = 0; i < r->plan.n_steps; i++, r->n_done++) {
         print_step(r, i);
-        put_json(&r->json, &r->plan.steps[i]);
+        json_array_append_new(r->steps, step_json(&r->plan.steps[i]));
     }
     if (*r->plan.warning)
         hf_tool_error("warning: %s", r->plan.warning);
@@ -671,6 +663,7 @@ int rebalance_run(struct hf_tool *tool, const struct rebalance_options *options)
     snprintf(r.owner, sizeof r.owner, "%s:%ld:%04x", host, (long)getpid(), (unsigned)(hf_tool_now_ms() & 0xffff));
     r.goal.leader_zones = r.leader_zones;
     tool->client.patience_ms = options->patience_s * 1000;
+    r.steps = json_array();
     hf_tool_catch_signals();
     if (prepare(&r)) {
         if (options->is_dry_run)
@@ -688,6 +681,6 @@ int rebalance_run(struct hf_tool *tool, const struct rebalance_options *options)
     rebalance_plan_free(&r.plan);
     hf_free(r.goal.use);
     hf_free(r.listing);
-    hf_buf_free(&r.json);
+    json_decref(r.steps);
     return r.code;
 }

@@ -1,7 +1,6 @@
 /* archive_status.c: see archive_status.h. */
 #include "tool/archive_status.h"
 
-#include "base/json.h"
 #include "base/util.h"
 #include "tool/info.h"
 #include "tool/options.h"
@@ -103,34 +102,29 @@ void hf_archive_print_summary(const redisReply *info)
     (void)print_text(info, "warning: archive: ", "archive_warning");
 }
 
-static void put_shards(struct hf_buf *out, const redisReply *info)
+static json_t *shards_json(const redisReply *info)
 {
-    struct hf_archive_shard_status shard;
+    struct hf_archive_shard_status s;
+    json_t *list = json_array();
 
-    hf_buf_printf(out, ",\"shard_list\":[");
-    for (uint64_t id = 0; hf_archive_read_shard(info, id, &shard); id++) {
-        hf_buf_printf(out, "%s{\"id\":%" PRIu64, id != 0 ? "," : "", id);
-        hf_json_member(out, "history", shard.history, HF_JSON_TOOL);
-        hf_json_member(out, "state", shard.state, HF_JSON_TOOL);
-        hf_buf_printf(out, ",\"replay_bytes\":%" PRIu64, shard.replay_bytes);
-        hf_buf_printf(out,
-                      ",\"archived_time_ms\":%" PRId64 ",\"base_time_ms\":%" PRId64 ",\"pending_bytes\":%" PRIu64 "}",
-                      shard.archived_ms, shard.base_ms, shard.pending_bytes);
-    }
-    hf_buf_put_u8(out, ']');
+    for (uint64_t id = 0; hf_archive_read_shard(info, id, &s); id++)
+        json_array_append_new(
+            list, HF_JSON_OBJECT(JSON("id", id), JSON("history", s.history), JSON("state", s.state),
+                                 JSON("replay_bytes", s.replay_bytes), JSON("archived_time_ms", s.archived_ms),
+                                 JSON("base_time_ms", s.base_ms), JSON("pending_bytes", s.pending_bytes)));
+    return list;
 }
 
-void hf_archive_print_json(struct hf_buf *out, const redisReply *info)
+json_t *hf_archive_json(const redisReply *info)
 {
     static const char *const texts[] = {
         "url", "history", "key_id", "warning", "node_error", "lost_records", "other_history_list", "obstacle"};
     const char *line = info->str;
-    char separator = '{';
+    json_t *json;
 
-    if (hf_info_number(info, "archive_enabled") == 0 && hf_info_field(info, "archive_warning").len == 0) {
-        hf_buf_printf(out, "null");
-        return;
-    }
+    if (hf_info_number(info, "archive_enabled") == 0 && hf_info_field(info, "archive_warning").len == 0)
+        return json_null();
+    json = json_object();
     while ((line = strstr(line, "\n" PREFIX)) != NULL) {
         struct hf_slice name, value;
         bool is_text = false;
@@ -144,18 +138,10 @@ void hf_archive_print_json(struct hf_buf *out, const redisReply *info)
         value = hf_slice(line + name.len + 1, strcspn(line + name.len + 1, "\r\n"));
         for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
             is_text = is_text || hf_slice_is(name, texts[i]);
-        hf_buf_put_u8(out, (uint8_t)separator);
-        separator = ',';
-        hf_json_string(out, name, HF_JSON_TOOL);
-        hf_buf_put_u8(out, ':');
-        if (!is_text && hf_parse_int64(value, &number))
-            hf_buf_printf(out, "%" PRId64, number);
-        else
-            hf_json_string(out, value, HF_JSON_TOOL);
+        json_object_setn_new(json, (const char *)name.ptr, name.len,
+                             !is_text && hf_parse_int64(value, &number) ? json_integer(number) : hf_json_bytes(value));
     }
-    if (has_shards(info))
-        put_shards(out, info);
-    hf_buf_printf(out, "%s", separator == '{' ? "{}" : "}");
+    return HF_JSON_ADD(json, JSON_IF(has_shards(info), "shard_list", shards_json(info)));
 }
 
 static void print_bases(const redisReply *info)
@@ -239,15 +225,10 @@ static int print_status(const struct hf_tool *tool, const redisReply *info)
 {
     bool is_enabled = hf_info_number(info, "archive_enabled") != 0;
 
-    if (tool->style == HF_TOOL_JSON) {
-        struct hf_buf out = {0};
-
-        hf_archive_print_json(&out, info);
-        printf("%.*s\n", (int)out.len, (const char *)out.data);
-        hf_buf_free(&out);
-    } else if (is_enabled) {
+    if (tool->style == HF_TOOL_JSON)
+        hf_json_print(hf_archive_json(info));
+    else if (is_enabled)
         print_details(info);
-    }
     if (!is_enabled && (tool->style == HF_TOOL_JSON || !print_text(info, "warning: ", "archive_warning")))
         hf_tool_error("the cluster has no archive; CONFIG SET archive DIRECTORY|s3://BUCKET/PREFIX starts one");
     return is_enabled && hf_info_field(info, "archive_warning").len + hf_info_field(info, "archive_node_error").len == 0

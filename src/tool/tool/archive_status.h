@@ -2,12 +2,13 @@
 #ifndef HF_TOOL_ARCHIVE_STATUS_H
 #define HF_TOOL_ARCHIVE_STATUS_H
 
+#include "tool/json.h"
 #include "tool/tools.h"
 
 /* Prints the restorable range and any warning for `holdfast status`; nothing if the cluster has no archive. */
 void hf_archive_print_summary(const redisReply *info);
-/* Appends an object with the fields of the section, or null if the cluster has no archive. */
-void hf_archive_print_json(struct hf_buf *out, const redisReply *info);
+/* An object with the fields of the section, or null if the cluster has no archive. */
+json_t *hf_archive_json(const redisReply *info);
 
 /* The line of one shard. Times are 0 if there is none. */
 struct hf_archive_shard_status {

@@ -1,7 +1,7 @@
 /* check.c: `holdfast check`: starts a check on every member (HF.CHECK), waits for all, and prints the results. */
-#include "base/json.h"
 #include "base/mem.h"
 #include "tool/check_indexes.h"
+#include "tool/json.h"
 #include "tool/options.h"
 #include "tool/targets.h"
 
@@ -116,38 +116,26 @@ static void run_checks(const struct hf_tool *tool, struct hf_targets *all, char 
     hf_free(checks);
 }
 
-static void print_results(const struct hf_targets *all, const char *lost, struct hf_slice indexes, bool is_json)
+static void print_text(const struct hf_targets *all, const char *lost, const struct hf_buf *indexes)
 {
-    struct hf_buf out = {0};
+    for (const struct hf_target *t = all->at; t < all->at + all->n; t++)
+        printf("node %s (%s): %s%s%s\n", t->name, *t->address ? t->address : "-", t->result, *t->detail ? ": " : "",
+               t->detail);
+    if (*lost)
+        printf("topics: %s\n", lost);
+    if (indexes->len != 0)
+        fwrite(indexes->data, 1, indexes->len, stdout);
+}
 
-    if (is_json)
-        hf_buf_printf(&out, "{\"ok\":%s,\"nodes\":[",
-                      hf_targets_are_ok(all) && !*lost && indexes.len == 0 ? "true" : "false");
-    for (size_t i = 0; i < all->n; i++) {
-        const struct hf_target *t = &all->at[i];
+static void print_json(const struct hf_targets *all, const char *lost, json_t *indexes, bool is_ok)
+{
+    json_t *nodes = json_array();
 
-        if (is_json) {
-            hf_target_open_json(&out, all, i);
-            hf_buf_put_u8(&out, '}');
-        } else {
-            hf_buf_printf(&out, "node %s (%s): %s%s%s\n", t->name, *t->address ? t->address : "-", t->result,
-                          *t->detail ? ": " : "", t->detail);
-        }
-    }
-    if (is_json) {
-        hf_buf_put_u8(&out, ']');
-        if (*lost)
-            hf_json_member(&out, "lost_records", lost, HF_JSON_TOOL);
-        if (indexes.len != 0)
-            hf_buf_printf(&out, ",\"indexes\":[%.*s]", (int)indexes.len, (const char *)indexes.ptr);
-        hf_buf_printf(&out, "}\n");
-    } else if (*lost) {
-        hf_buf_printf(&out, "topics: %s\n", lost);
-    }
-    if (!is_json)
-        hf_buf_put(&out, indexes.ptr, indexes.len);
-    fwrite(out.data, 1, out.len, stdout);
-    hf_buf_free(&out);
+    for (size_t i = 0; i < all->n; i++)
+        json_array_append_new(nodes, hf_target_json(&all->at[i]));
+    hf_json_print(HF_JSON_OBJECT(JSON_FLAG("ok", is_ok), JSON("nodes", nodes), JSON_IF(*lost, "lost_records", lost),
+                                 JSON_IF(json_array_size(indexes) != 0, "indexes", json_incref(indexes))));
+    json_decref(indexes);
 }
 
 int hf_tool_check(struct hf_tool *tool, int argc, char **argv)
@@ -155,15 +143,20 @@ int hf_tool_check(struct hf_tool *tool, int argc, char **argv)
     struct hf_targets all;
     char lost[LOST_BYTES] = "";
     struct hf_buf indexes = {0};
+    json_t *json;
     int code;
 
     if (!hf_targets_select(tool, argc, argv, print_help, NULL, &all, &code))
         return code;
+    json = tool->style == HF_TOOL_JSON ? json_array() : NULL;
     run_checks(tool, &all, lost);
     if (!all.is_one_node && hf_targets_are_ok(&all))
-        hf_tool_check_indexes(tool, all.is_quiet, &indexes);
-    print_results(&all, lost, hf_buf_slice(&indexes), tool->style == HF_TOOL_JSON);
+        hf_tool_check_indexes(tool, all.is_quiet, &indexes, json);
     code = hf_targets_are_ok(&all) && !*lost && indexes.len == 0 ? HF_TOOL_OK : HF_TOOL_FAILED;
+    if (json)
+        print_json(&all, lost, json, code == HF_TOOL_OK);
+    else
+        print_text(&all, lost, &indexes);
     hf_buf_free(&indexes);
     hf_free(all.at);
     return code;

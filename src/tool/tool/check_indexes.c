@@ -2,7 +2,6 @@
  * ordinary queries, which reach the leader if it has to verify a database first. */
 #include "tool/check_indexes.h"
 
-#include "base/json.h"
 #include "dialect/complaints.h"
 #include "tool/sql_database.h"
 #include "tool/targets.h"
@@ -16,6 +15,7 @@
 struct index_check {
     struct hf_tool *tool;
     struct hf_buf *faults;
+    json_t *json;
     struct hf_tool_progress clock;
     size_t n_databases, n_tables; /* that are done */
     const char *indexes;          /* the names of those of the current table */
@@ -63,16 +63,11 @@ static void report(struct index_check *c, const char *database, const char *tabl
 
     if (strncmp(detail, "NOPERM", 6) == 0 || strncmp(detail, "SQLITE_AUTH", 11) == 0) {
         c->lacks_permission = true;
-    } else if (c->tool->style == HF_TOOL_JSON && out == c->faults) {
-        hf_buf_printf(out, "%s{", out->len != 0 ? "," : "");
-        if (c->tool->tenant)
-            hf_json_member(out, "tenant", c->tool->tenant, HF_JSON_TOOL);
-        hf_json_member(out, "database", database, HF_JSON_TOOL);
-        hf_json_member(out, "table", table, HF_JSON_TOOL);
-        hf_json_member(out, "result", result, HF_JSON_TOOL);
-        hf_json_member(out, "detail", detail, HF_JSON_TOOL);
-        hf_buf_put_u8(out, '}');
     } else {
+        if (c->json && !is_warning)
+            json_array_append_new(c->json, HF_JSON_OBJECT(JSON_IF(c->tool->tenant, "tenant", c->tool->tenant),
+                                                          JSON("database", database), JSON("table", table),
+                                                          JSON("result", result), JSON("detail", detail)));
         hf_buf_printf(out, "indexes");
         if (c->tool->tenant)
             put_part(out, " of the tenant ", c->tool->tenant);
@@ -216,9 +211,9 @@ static void check_tenants(struct index_check *c)
     hf_tool_request_free(&r);
 }
 
-void hf_tool_check_indexes(struct hf_tool *tool, bool is_quiet, struct hf_buf *faults)
+void hf_tool_check_indexes(struct hf_tool *tool, bool is_quiet, struct hf_buf *faults, json_t *json)
 {
-    struct index_check c = {.tool = tool, .faults = faults};
+    struct index_check c = {.tool = tool, .faults = faults, .json = json};
 
     hf_tool_progress_begin(&c.clock, "", 0, false, is_quiet);
     hf_tool_allow_long_replies(tool, REPLY_SECONDS);

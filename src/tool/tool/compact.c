@@ -1,6 +1,7 @@
 /* compact.c: `holdfast compact`: runs VACUUM, compacts one member after the other (HF.COMPACT) and prints the
  * results. */
 #include "base/mem.h"
+#include "tool/json.h"
 #include "tool/sql_database.h"
 #include "tool/targets.h"
 
@@ -219,27 +220,28 @@ int hf_tool_compact(struct hf_tool *tool, int argc, char **argv)
 {
     const struct hf_option database = HF_SQL_DATABASE_OPTION(tool);
     struct hf_targets all;
-    struct hf_buf json = {0};
+    json_t *nodes;
     const char *vacuumed;
     int code;
 
     if (!hf_targets_select(tool, argc, argv, print_help, &database, &all, &code))
         return code;
     vacuumed = vacuum(tool, all.is_quiet);
+    nodes = tool->style == HF_TOOL_JSON ? json_array() : NULL;
     for (size_t i = 0; i < all.n; i++) {
         struct sizes sizes = {0};
 
         compact(tool, &all.at[i], &sizes, all.is_quiet);
-        if (tool->style != HF_TOOL_JSON)
+        if (nodes)
+            json_array_append_new(nodes, HF_JSON_ADD(hf_target_json(&all.at[i]), JSON("bytes_before", sizes.before),
+                                                     JSON("bytes", sizes.after)));
+        else
             print_line(&all.at[i], &sizes);
-        hf_target_open_json(&json, &all, i);
-        hf_buf_printf(&json, ",\"bytes_before\":%" PRIu64 ",\"bytes\":%" PRIu64 "}", sizes.before, sizes.after);
     }
     code = hf_targets_are_ok(&all) && strcmp(vacuumed, "failed") != 0 ? HF_TOOL_OK : HF_TOOL_FAILED;
-    if (tool->style == HF_TOOL_JSON)
-        printf("{\"ok\":%s,\"vacuum\":\"%s\",\"nodes\":[%.*s]}\n", code == HF_TOOL_OK ? "true" : "false", vacuumed,
-               (int)json.len, json.data);
-    hf_buf_free(&json);
+    if (nodes)
+        hf_json_print(
+            HF_JSON_OBJECT(JSON_FLAG("ok", code == HF_TOOL_OK), JSON("vacuum", vacuumed), JSON("nodes", nodes)));
     hf_free(all.at);
     return code;
 }

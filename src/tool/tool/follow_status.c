@@ -1,7 +1,6 @@
 /* follow_status.c: see follow_status.h. */
 #include "tool/follow_status.h"
 
-#include "base/json.h"
 #include "tool/info.h"
 
 #include <inttypes.h>
@@ -63,17 +62,14 @@ void hf_follow_print_summary(const redisReply *info)
                "--abandon`\n");
 }
 
-void hf_follow_print_json(struct hf_buf *out, const redisReply *info)
+json_t *hf_follow_json(const redisReply *info)
 {
+    json_t *list = json_array();
     struct followed f;
 
-    hf_buf_put_u8(out, '[');
-    for (uint32_t i = 0; read_source(info, i, &f); i++) {
-        hf_buf_printf(out, "%s{\"offset\":%" PRIu64 ",\"lag_bytes\":%" PRIu64 ",\"idle_ms\":%" PRIu64, i ? "," : "",
-                      f.offset, f.lag_bytes, f.idle_ms);
-        hf_json_member(out, "name", f.name, HF_JSON_TOOL);
-        hf_json_member(out, "phase", f.phase, HF_JSON_TOOL);
-        hf_buf_put_u8(out, '}');
-    }
-    hf_buf_put_u8(out, ']');
+    for (uint32_t i = 0; read_source(info, i, &f); i++)
+        json_array_append_new(list,
+                              HF_JSON_OBJECT(JSON("offset", f.offset), JSON("lag_bytes", f.lag_bytes),
+                                             JSON("idle_ms", f.idle_ms), JSON("name", f.name), JSON("phase", f.phase)));
+    return list;
 }

@@ -2,10 +2,10 @@
 #ifndef HF_TOOL_FOLLOW_STATUS_H
 #define HF_TOOL_FOLLOW_STATUS_H
 
+#include "tool/json.h"
 #include "tool/tools.h"
 
 void hf_follow_print_summary(const redisReply *info);
-/* Appends an array. */
-void hf_follow_print_json(struct hf_buf *out, const redisReply *info);
+json_t *hf_follow_json(const redisReply *info);
 
 #endif

@@ -1,10 +1,12 @@
 /* holdfast.c: the entry point of the command-line tool, which finds and calls the subcommand. See tools.h. */
 #include "base/buf.h"
+#include "base/mem.h"
 #include "command/secret.h"
 #include "config/conceal.h"
 #include "store/store.h"
 #include "tool/arguments.h"
 #include "tool/exec.h"
+#include "tool/json.h"
 #include "tool/options.h"
 #include "tool/secure.h"
 #include "tool/tenants.h"
@@ -146,6 +148,7 @@ int main(int argc, char **argv)
     hf_command_set_secrecy(hf_config_secrecy);
     open_standard_streams();
     hf_store_setup();
+    json_set_alloc_funcs(hf_malloc, hf_free);
     hf_tool_read_variables(&tool);
     for (; i < argc && !name; i++) {
         i = hf_options_read(&tool, NULL, argc, argv, i);

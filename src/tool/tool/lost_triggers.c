@@ -1,7 +1,6 @@
 /* lost_triggers.c: see lost_triggers.h. */
 #include "tool/lost_triggers.h"
 
-#include "base/json.h"
 #include "base/util.h"
 
 #include <inttypes.h>
@@ -14,15 +13,9 @@ void hf_lost_trigger_describe(struct hf_buf *out, const struct hf_lost_trigger *
     hf_tool_put_printable(out, lost->trigger);
 }
 
-void hf_lost_trigger_put_json(struct hf_buf *out, const struct hf_lost_trigger *lost)
+json_t *hf_lost_trigger_json(const struct hf_lost_trigger *lost)
 {
-    hf_buf_printf(out, "{\"database\":");
-    hf_json_string(out, lost->database, HF_JSON_TOOL);
-    hf_buf_printf(out, ",\"table\":");
-    hf_json_string(out, lost->table, HF_JSON_TOOL);
-    hf_buf_printf(out, ",\"trigger\":");
-    hf_json_string(out, lost->trigger, HF_JSON_TOOL);
-    hf_buf_put_u8(out, '}');
+    return HF_JSON_OBJECT(JSON("database", lost->database), JSON("table", lost->table), JSON("trigger", lost->trigger));
 }
 
 static struct hf_lost_trigger lost_at(const redisReply *list, size_t i)
@@ -58,17 +51,16 @@ void hf_lost_triggers_print(const redisReply *space)
            has_tenant ? ", for tenants with --tenants" : "");
 }
 
-void hf_lost_triggers_put_json(struct hf_buf *out, const redisReply *space)
+void hf_lost_triggers_add_json(json_t *status, const redisReply *space)
 {
     const redisReply *first = space != NULL ? hf_tool_field(space, "first-lost-triggers") : NULL;
+    json_t *list = json_array();
 
-    hf_buf_printf(out, ",\"lost_triggers\":%" PRIu64 ",\"first_lost_triggers\":[",
-                  first != NULL ? hf_tool_uint(space, "lost-triggers") : 0);
     for (size_t i = 0; i < hf_tool_count(first); i++) {
         struct hf_lost_trigger lost = lost_at(first, i);
 
-        hf_buf_put(out, ",", i != 0);
-        hf_lost_trigger_put_json(out, &lost);
+        json_array_append_new(list, hf_lost_trigger_json(&lost));
     }
-    hf_buf_put_u8(out, ']');
+    HF_JSON_ADD(status, JSON("lost_triggers", first != NULL ? hf_tool_uint(space, "lost-triggers") : 0),
+                JSON("first_lost_triggers", list));
 }

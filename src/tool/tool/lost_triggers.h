@@ -2,6 +2,7 @@
 #ifndef HF_TOOL_LOST_TRIGGERS_H
 #define HF_TOOL_LOST_TRIGGERS_H
 
+#include "tool/json.h"
 #include "tool/tools.h"
 
 struct hf_lost_trigger {
@@ -10,12 +11,10 @@ struct hf_lost_trigger {
 
 /* Appends a printable sentence, which does not name the database. */
 void hf_lost_trigger_describe(struct hf_buf *out, const struct hf_lost_trigger *lost);
-/* Appends an object. */
-void hf_lost_trigger_put_json(struct hf_buf *out, const struct hf_lost_trigger *lost);
+json_t *hf_lost_trigger_json(const struct hf_lost_trigger *lost);
 
 /* For `holdfast status`. `space` is as in space_status.h. */
 void hf_lost_triggers_print(const redisReply *space);
-/* Appends two members of an object, each after a comma. */
-void hf_lost_triggers_put_json(struct hf_buf *out, const redisReply *space);
+void hf_lost_triggers_add_json(json_t *status, const redisReply *space);
 
 #endif

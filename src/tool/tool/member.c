@@ -1,8 +1,8 @@
 /* member.c: `holdfast member` and `holdfast transfer`, which list the members of the cluster and change them one at a
  * time. The server makes all decisions; this file sends the request and prints the reply. */
-#include "base/json.h"
 #include "base/mem.h"
 #include "tool/info.h"
+#include "tool/json.h"
 #include "tool/options.h"
 #include "tool/shards.h"
 #include "tool/table.h"
@@ -139,41 +139,31 @@ static void print_list(const redisReply *list)
         warn_of_zones(list);
 }
 
-static void json_number(struct hf_buf *out, const redisReply *m, const char *name, const char *shown)
+static json_t *number_json(const redisReply *m, const char *name)
 {
     const redisReply *r = hf_tool_field(m, name);
 
-    if (r && r->type == REDIS_REPLY_INTEGER)
-        hf_buf_printf(out, ",\"%s\":%lld", shown, r->integer);
-    else
-        hf_buf_printf(out, ",\"%s\":null", shown);
+    return r && r->type == REDIS_REPLY_INTEGER ? json_integer(r->integer) : json_null();
 }
 
 static void print_list_json(const redisReply *list)
 {
-    struct hf_buf out = {0};
+    json_t *json = json_array();
 
-    hf_buf_put_u8(&out, '[');
     for (size_t i = 0; i < list->elements; i++) {
         const redisReply *m = list->element[i];
 
-        hf_buf_printf(&out, "%s{\"id\":%" PRIu64, i ? "," : "", hf_tool_uint(m, "id"));
-        hf_json_member(&out, "name", hf_tool_text(m, "name"), HF_JSON_TOOL);
-        hf_json_member(&out, "role", hf_tool_text(m, "role"), HF_JSON_TOOL);
-        hf_buf_printf(&out, ",\"leader\":%s,\"connected\":%s", hf_tool_uint(m, "leader") ? "true" : "false",
-                      hf_tool_uint(m, "connected") ? "true" : "false");
-        hf_json_member(&out, "address", hf_tool_text(m, "address"), HF_JSON_TOOL);
-        hf_json_member(&out, "client_address", hf_tool_text(m, "client-address"), HF_JSON_TOOL);
-        json_number(&out, m, "match-index", "match_index");
-        json_number(&out, m, "lag", "lag");
-        json_number(&out, m, "level", "level");
-        json_number(&out, m, "lag-ms", "lag_ms");
-        hf_json_member(&out, "zone", hf_tool_text(m, "zone"), HF_JSON_TOOL);
-        hf_buf_printf(&out, ",\"spare\":%s}", hf_tool_uint(m, "spare") ? "true" : "false");
+        json_array_append_new(
+            json, HF_JSON_OBJECT(JSON("id", hf_tool_uint(m, "id")), JSON("name", hf_tool_text(m, "name")),
+                                 JSON("role", hf_tool_text(m, "role")), JSON_FLAG("leader", hf_tool_uint(m, "leader")),
+                                 JSON_FLAG("connected", hf_tool_uint(m, "connected")),
+                                 JSON("address", hf_tool_text(m, "address")),
+                                 JSON("client_address", hf_tool_text(m, "client-address")),
+                                 JSON("match_index", number_json(m, "match-index")), JSON("lag", number_json(m, "lag")),
+                                 JSON("level", number_json(m, "level")), JSON("lag_ms", number_json(m, "lag-ms")),
+                                 JSON("zone", hf_tool_text(m, "zone")), JSON_FLAG("spare", hf_tool_uint(m, "spare"))));
     }
-    hf_buf_printf(&out, "]\n");
-    fwrite(out.data, 1, out.len, stdout);
-    hf_buf_free(&out);
+    hf_json_print(json);
 }
 
 static int run_list(struct hf_tool *tool)

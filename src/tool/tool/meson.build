@@ -13,6 +13,7 @@ sources = files(
   'follow_status.c',
   'info.c',
   'input.c',
+  'json.c',
   'local.c',
   'lost_triggers.c',
   'member.c',

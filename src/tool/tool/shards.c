@@ -1,7 +1,6 @@
 /* shards.c: reads the reply of HF.SHARD LIST, and prints it. See shards.h. */
 #include "tool/shards.h"
 
-#include "base/json.h"
 #include "base/mem.h"
 #include "tool/info.h"
 #include "tool/table.h"
@@ -323,92 +322,69 @@ void hf_shard_view_print(const struct hf_shard_view *v)
 
 /* ---- JSON ---------------------------------------------------------------------------------------------- */
 
-void hf_names_put_json(const char *list, struct hf_buf *out)
+json_t *hf_names_json(const char *list)
 {
     char name[HF_MAP_NAME_BYTES];
+    json_t *names = json_array();
 
-    hf_buf_put_u8(out, '[');
-    while (hf_names_next(&list, name)) {
-        hf_json_string(out, hf_slice_str(name), HF_JSON_TOOL);
-        hf_buf_printf(out, "%s", *list ? "," : "");
-    }
-    hf_buf_put_u8(out, ']');
+    while (hf_names_next(&list, name))
+        json_array_append_new(names, hf_json_text(name));
+    return names;
 }
 
-static void put_optional(struct hf_buf *out, const char *name, const char *text)
+json_t *hf_slots_json(const struct hf_slots *slots)
 {
-    if (*text)
-        hf_json_member(out, name, text, HF_JSON_TOOL);
-    else
-        hf_buf_printf(out, ",\"%s\":null", name);
+    struct hf_buf text = {0};
+    json_t *json;
+
+    hf_slots_format(slots, &text);
+    json = hf_json_bytes(hf_buf_slice(&text));
+    hf_buf_free(&text);
+    return json;
 }
 
-static void put_json_nodes(const struct hf_listing *l, uint32_t k, struct hf_buf *out)
+static json_t *nodes_json(const struct hf_listing *l, uint32_t k)
 {
-    const char *comma = "";
+    json_t *list = json_array(), *json;
 
-    hf_buf_put_u8(out, '[');
     for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++) {
         if (n->shard != k)
             continue;
-        hf_buf_printf(out, "%s{", comma);
-        comma = ",";
-        hf_json_member(out, "name", n->name, HF_JSON_TOOL);
-        hf_json_member(out, "machine", n->machine, HF_JSON_TOOL);
-        hf_json_member(out, "zone", n->zone, HF_JSON_TOOL);
-        if (k != HF_SHARD_NONE) {
-            hf_json_member(out, "address", n->address, HF_JSON_TOOL);
-            hf_json_member(out, "role", roles[n->role], HF_JSON_TOOL);
-            hf_buf_printf(out, ",\"connected\":%s,\"ready\":%s,\"copy_done_bytes\":%" PRIu64 ",\"copy_bytes\":%" PRIu64,
-                          n->is_connected ? "true" : "false", n->is_ready ? "true" : "false", n->copy_done,
-                          n->copy_bytes);
-        }
-        if (n->free_bytes >= 0)
-            hf_buf_printf(out, ",\"free_bytes\":%" PRId64 "}", n->free_bytes);
-        else
-            hf_buf_printf(out, ",\"free_bytes\":null}");
+        json = HF_JSON_OBJECT(JSON("name", n->name), JSON("machine", n->machine), JSON("zone", n->zone));
+        if (k != HF_SHARD_NONE)
+            HF_JSON_ADD(json, JSON("address", n->address), JSON("role", roles[n->role]),
+                        JSON_FLAG("connected", n->is_connected), JSON_FLAG("ready", n->is_ready),
+                        JSON("copy_done_bytes", n->copy_done), JSON("copy_bytes", n->copy_bytes));
+        json_array_append_new(list, HF_JSON_ADD(json, JSON_OR_NULL(n->free_bytes >= 0, "free_bytes", n->free_bytes)));
     }
-    hf_buf_put_u8(out, ']');
+    return list;
 }
 
-void hf_shard_view_put_shard(const struct hf_shard_view *v, uint32_t shard, struct hf_buf *out)
+json_t *hf_shard_view_shard_json(const struct hf_shard_view *v, uint32_t shard)
 {
     const struct hf_listed_shard *s = &v->now->shards[shard];
 
-    hf_buf_printf(out, "\"id\":%" PRIu32 ",\"slots\":\"", shard);
-    hf_slots_format(&s->slots, out);
-    hf_buf_printf(out, "\",\"state\":\"%s\"", states[s->state]);
-    put_optional(out, "leader", s->leader);
-    put_optional(out, "preferred", s->preferred);
-    hf_buf_printf(out, ",\"pinned\":");
-    hf_names_put_json(s->machines, out);
-    hf_buf_printf(out,
-                  ",\"keys\":%" PRIu64 ",\"databases\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"common_lag\":%" PRIu64
-                  ",\"writes_per_second\":",
-                  s->keys, s->databases, s->bytes, s->common_lag);
-    hf_buf_printf(out, has_rates(v, shard) ? "%" PRIu64 : "null", has_rates(v, shard) ? rate_of(v, shard, true) : 0);
-    hf_buf_printf(out, ",\"reads_per_second\":");
-    hf_buf_printf(out, has_rates(v, shard) ? "%" PRIu64 : "null", has_rates(v, shard) ? rate_of(v, shard, false) : 0);
-    hf_buf_printf(out, ",\"nodes\":");
-    put_json_nodes(v->now, shard, out);
+    return HF_JSON_OBJECT(JSON("id", shard), JSON("slots", hf_slots_json(&s->slots)), JSON("state", states[s->state]),
+                          JSON_OR_NULL(*s->leader, "leader", s->leader),
+                          JSON_OR_NULL(*s->preferred, "preferred", s->preferred),
+                          JSON("pinned", hf_names_json(s->machines)), JSON("keys", s->keys),
+                          JSON("databases", s->databases), JSON("bytes", s->bytes), JSON("common_lag", s->common_lag),
+                          JSON_OR_NULL(has_rates(v, shard), "writes_per_second", rate_of(v, shard, true)),
+                          JSON_OR_NULL(has_rates(v, shard), "reads_per_second", rate_of(v, shard, false)),
+                          JSON("nodes", nodes_json(v->now, shard)));
 }
 
-void hf_shard_view_put_cluster(const struct hf_shard_view *v, struct hf_buf *out)
+json_t *hf_shard_view_add_json(const struct hf_shard_view *v, json_t *object)
 {
     const struct hf_listing *l = v->now;
+    json_t *split = json_null();
 
-    hf_buf_printf(out, "\"map_version\":%" PRIu64, l->version);
-    put_optional(out, "operator", l->operator_name);
-    hf_buf_printf(out, ",\"split\":%s", l->is_splitting ? "" : "null");
-    if (l->is_splitting) {
-        hf_buf_printf(out, "{\"parent\":%" PRIu32 ",\"child\":%" PRIu32 ",\"slots\":\"", l->parent, l->n_shards);
-        hf_slots_format(&l->gift, out);
-        hf_buf_printf(out, "\"}");
-    }
-    hf_buf_printf(out, ",\"idle\":");
-    put_json_nodes(l, HF_SHARD_NONE, out);
-    hf_buf_printf(out, ",\"spares\":");
-    hf_names_put_json(l->spares, out);
+    if (l->is_splitting)
+        split = HF_JSON_OBJECT(JSON("parent", l->parent), JSON("child", l->n_shards),
+                               JSON("slots", hf_slots_json(&l->gift)));
+    return HF_JSON_ADD(object, JSON("map_version", l->version),
+                       JSON_OR_NULL(*l->operator_name, "operator", l->operator_name), JSON("split", split),
+                       JSON("idle", nodes_json(l, HF_SHARD_NONE)), JSON("spares", hf_names_json(l->spares)));
 }
 
 /* ---- subcommands for one shard ------------------------------------------------------------------------- */

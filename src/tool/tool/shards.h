@@ -3,6 +3,7 @@
 #define HF_TOOL_SHARDS_H
 
 #include "map/map.h"
+#include "tool/json.h"
 
 #include <stdio.h>
 
@@ -131,11 +132,12 @@ void hf_shard_view_sample(struct hf_shard_view *v, const struct hf_tool *tool, c
 void hf_shard_view_free(struct hf_shard_view *v);
 /* Prints the table of shards, what is moving, the idle nodes and warnings. */
 void hf_shard_view_print(const struct hf_shard_view *v);
-/* Append the members of a JSON object, without its braces. */
-void hf_shard_view_put_shard(const struct hf_shard_view *v, uint32_t shard, struct hf_buf *out);
-void hf_shard_view_put_cluster(const struct hf_shard_view *v, struct hf_buf *out);
-/* Appends a list such as "e,f,g" as a JSON array. */
-void hf_names_put_json(const char *list, struct hf_buf *out);
+json_t *hf_shard_view_shard_json(const struct hf_shard_view *v, uint32_t shard);
+/* Adds the members that describe the whole cluster, and returns the object. */
+json_t *hf_shard_view_add_json(const struct hf_shard_view *v, json_t *object);
+/* A list such as "e,f,g" as an array. */
+json_t *hf_names_json(const char *list);
+json_t *hf_slots_json(const struct hf_slots *slots);
 
 /* Whether the connected node belongs to a cluster with several shards. */
 bool hf_tool_has_shards(struct hf_tool *tool);

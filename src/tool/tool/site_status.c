@@ -22,19 +22,15 @@ void hf_site_add(struct hf_site_status *site, const redisReply *info)
     site->lag_ms = s->lag_ms > site->lag_ms ? s->lag_ms : site->lag_ms;
 }
 
-static void put_json(const struct hf_site_status *site, struct hf_buf *out)
+static void add_json(const struct hf_site_status *site, json_t *json)
 {
-    const char *comma = "";
+    json_t *shards = json_array();
 
-    hf_buf_printf(out, ",\"second_site\":{\"lag_ms\":%" PRIu64 ",\"shards\":[", site->lag_ms);
-    for (const struct hf_site_shard *s = site->shards; s < site->shards + HF_SHARDS_MAX; s++) {
-        if (!s->is_known)
-            continue;
-        hf_buf_printf(out, "%s{\"id\":%td,\"learners\":%" PRIu64 ",\"current\":%" PRIu64 ",\"lag_ms\":%" PRIu64 "}",
-                      comma, s - site->shards, s->learners, s->current, s->lag_ms);
-        comma = ",";
-    }
-    hf_buf_printf(out, "]}");
+    for (const struct hf_site_shard *s = site->shards; s < site->shards + HF_SHARDS_MAX; s++)
+        if (s->is_known)
+            json_array_append_new(shards, HF_JSON_OBJECT(JSON("id", s - site->shards), JSON("learners", s->learners),
+                                                         JSON("current", s->current), JSON("lag_ms", s->lag_ms)));
+    HF_JSON_ADD(json, JSON("second_site", HF_JSON_OBJECT(JSON("lag_ms", site->lag_ms), JSON("shards", shards))));
 }
 
 static void print_text(const struct hf_site_status *site)
@@ -53,10 +49,10 @@ static void print_text(const struct hf_site_status *site)
     }
 }
 
-void hf_site_report(const struct hf_site_status *site, struct hf_buf *json)
+void hf_site_report(const struct hf_site_status *site, json_t *json)
 {
     if (site->learners != 0 && json)
-        put_json(site, json);
+        add_json(site, json);
     else if (site->learners != 0)
         print_text(site);
 }

@@ -3,6 +3,7 @@
 #define HF_TOOL_SITE_STATUS_H
 
 #include "map/map.h"
+#include "tool/json.h"
 #include "tool/tools.h"
 
 /* Initially zero. */
@@ -16,7 +17,7 @@ struct hf_site_status {
 
 /* Adds a shard from the INFO of its leader, which may be NULL. */
 void hf_site_add(struct hf_site_status *site, const redisReply *info);
-/* Prints the report, or appends it to `json` as a member of an object, after a comma. */
-void hf_site_report(const struct hf_site_status *site, struct hf_buf *json);
+/* Prints the report if `json` is NULL, and otherwise adds it to that object. */
+void hf_site_report(const struct hf_site_status *site, json_t *json);
 
 #endif

@@ -1,8 +1,6 @@
 /* space_status.c: see space_status.h. */
 #include "tool/space_status.h"
 
-#include "base/json.h"
-
 #include <inttypes.h>
 
 #define FREE_BYTES_SHOWN 10000000u /* less is not worth a remedy */
@@ -73,41 +71,38 @@ void hf_space_print_summary(const redisReply *space)
                "of the database file are free, and `holdfast compact` returns them to the file system");
 }
 
-static void put_largest(struct hf_buf *out, const char *member, const redisReply *list)
+static json_t *largest_json(const redisReply *space, const char *name)
 {
-    hf_buf_printf(out, ",\"%s\":[", member);
-    for (size_t i = 0; i < hf_tool_count(list); i++) {
-        const redisReply *pair = hf_tool_at(list, i);
+    const redisReply *pairs = hf_tool_field(space, name);
+    json_t *list = json_array();
 
-        hf_buf_printf(out, "%s{\"name\":", i != 0 ? "," : "");
-        hf_json_string(out, hf_tool_bytes(hf_tool_at(pair, 0)), HF_JSON_TOOL);
-        hf_buf_printf(out, ",\"bytes\":%" PRIu64 "}", number_of(hf_tool_at(pair, 1)));
-    }
-    hf_buf_put_u8(out, ']');
+    for (size_t i = 0; i < hf_tool_count(pairs); i++)
+        json_array_append_new(list, HF_JSON_OBJECT(JSON("name", hf_tool_bytes(hf_tool_at(pairs->element[i], 0))),
+                                                   JSON("bytes", number_of(hf_tool_at(pairs->element[i], 1)))));
+    return list;
 }
 
-void hf_space_print_json(struct hf_buf *out, const redisReply *space)
+json_t *hf_space_json(const redisReply *space)
 {
     const redisReply *refusals = space != NULL ? hf_tool_field(space, "refusals") : NULL;
+    json_t *json, *list;
+    char name[64];
 
-    if (refusals == NULL) {
-        hf_buf_printf(out, "null");
-        return;
+    if (refusals == NULL)
+        return json_null();
+    json = json_object();
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        snprintf(name, sizeof name, "%s_bytes", kinds[i]);
+        HF_JSON_ADD(json, JSON(name, number_of(hf_tool_field(space, kinds[i]))));
     }
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)
-        hf_buf_printf(out, "%s\"%s_bytes\":%" PRIu64, i == 0 ? "{" : ",", kinds[i],
-                      number_of(hf_tool_field(space, kinds[i])));
-    hf_buf_printf(out, ",\"free_in_tables_bytes\":%" PRIu64 ",\"free_in_database_bytes\":%" PRIu64,
-                  number_of(hf_tool_field(space, "free-in-tables")),
-                  number_of(hf_tool_field(space, "free-in-database")));
-    put_largest(out, "largest_topics", hf_tool_field(space, "largest-topics"));
-    put_largest(out, "largest_tables", hf_tool_field(space, "largest-tables"));
-    hf_buf_printf(out, ",\"sql_databases\":%" PRIu64, number_of(hf_tool_field(space, "sql-databases")));
-    put_largest(out, "largest_sql_databases", hf_tool_field(space, "largest-sql-databases"));
-    hf_buf_printf(out, ",\"refusals\":[");
-    for (size_t i = 0; i < hf_tool_count(refusals); i++) {
-        hf_buf_printf(out, "%s", i != 0 ? "," : "");
-        hf_json_string(out, hf_tool_bytes(hf_tool_at(refusals, i)), HF_JSON_TOOL);
-    }
-    hf_buf_printf(out, "]}");
+    list = json_array();
+    for (size_t i = 0; i < hf_tool_count(refusals); i++)
+        json_array_append_new(list, hf_json_bytes(hf_tool_bytes(hf_tool_at(refusals, i))));
+    return HF_JSON_ADD(json, JSON("free_in_tables_bytes", number_of(hf_tool_field(space, "free-in-tables"))),
+                       JSON("free_in_database_bytes", number_of(hf_tool_field(space, "free-in-database"))),
+                       JSON("largest_topics", largest_json(space, "largest-topics")),
+                       JSON("largest_tables", largest_json(space, "largest-tables")),
+                       JSON("sql_databases", number_of(hf_tool_field(space, "sql-databases"))),
+                       JSON("largest_sql_databases", largest_json(space, "largest-sql-databases")),
+                       JSON("refusals", list));
 }

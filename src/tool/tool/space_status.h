@@ -3,11 +3,12 @@
 #ifndef HF_TOOL_SPACE_STATUS_H
 #define HF_TOOL_SPACE_STATUS_H
 
+#include "tool/json.h"
 #include "tool/tools.h"
 
 /* Prints nothing for a cluster that has only keys and refuses no writes. */
 void hf_space_print_summary(const redisReply *space);
-/* Appends an object, or null. */
-void hf_space_print_json(struct hf_buf *out, const redisReply *space);
+/* An object, or null. */
+json_t *hf_space_json(const redisReply *space);
 
 #endif

@@ -1,13 +1,13 @@
 /* status.c: `holdfast status`, which queries every known node with INFO and prints a table. It asks the given servers
  * first, and then the members that they report, whether or not there is a leader. With several shards, it does that for
  * each shard, and adds a table of the shards. */
-#include "base/json.h"
 #include "base/mem.h"
 #include "base/names.h"
 #include "base/util.h"
 #include "tool/archive_status.h"
 #include "tool/follow_status.h"
 #include "tool/info.h"
+#include "tool/json.h"
 #include "tool/lost_triggers.h"
 #include "tool/options.h"
 #include "tool/shards.h"
@@ -689,17 +689,15 @@ static void print_tenants(const struct survey *s)
                info_number(s, "tenants_near_limit"));
 }
 
-static void put_tenants(struct hf_buf *out, const struct survey *s)
+static json_t *tenants_json(const struct survey *s)
 {
     static const char *const fields[] = {"tenants_in_shard",     "tenants_keys",          "tenants_bytes",
                                          "tenants_staged_bytes", "tenants_garbage_bytes", "tenants_near_limit"};
+    json_t *json = HF_JSON_OBJECT(JSON("count", info_number(s, "tenants")));
 
-    if (info_number(s, "tenants") == 0)
-        return;
-    hf_buf_printf(out, ",\"tenants\":{\"count\":%" PRIu64, info_number(s, "tenants"));
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
-        hf_buf_printf(out, ",\"%s\":%" PRIu64, fields[i] + strlen("tenants_"), info_number(s, fields[i]));
-    hf_buf_put_u8(out, '}');
+        HF_JSON_ADD(json, JSON(fields[i] + strlen("tenants_"), info_number(s, fields[i])));
+    return json;
 }
 
 /* The reply of the leader, or else of the first node that has one. */
@@ -747,7 +745,7 @@ static void print_zones(const struct survey *s)
 }
 
 /* For a cluster of one shard. */
-static void report_site(const struct survey *s, struct hf_buf *json)
+static void report_site(const struct survey *s, json_t *json)
 {
     struct hf_site_status site = {0};
 
@@ -863,131 +861,85 @@ static void print_table(const struct survey *s)
         printf("none of them leads.\n");
 }
 
-static void print_json_copies(struct hf_buf *out, const struct node *node)
+static json_t *copy_json(const struct copy *c)
 {
-    hf_buf_printf(out, ",\"copies\":[");
-    for (uint32_t i = 0; i < node->n_copies; i++) {
-        const struct copy *copy = &node->copies[i];
-
-        hf_buf_printf(out, "%s{\"member\":%" PRIu64, i ? "," : "", copy->member);
-        hf_json_member(out, "direction", copy->direction, HF_JSON_TOOL);
-        hf_json_member(out, "phase", copy->phase, HF_JSON_TOOL);
-        hf_buf_printf(out,
-                      ",\"index\":%" PRIu64 ",\"done_bytes\":%" PRIu64 ",\"total_bytes\":%" PRIu64
-                      ",\"percent\":%u,\"bytes_per_second\":%" PRIu64 "}",
-                      copy->index, copy->done_bytes, copy->total_bytes, percent_of(copy), copy->bytes_per_second);
-    }
-    hf_buf_put_u8(out, ']');
+    return HF_JSON_OBJECT(JSON("member", c->member), JSON("direction", c->direction), JSON("phase", c->phase),
+                          JSON("index", c->index), JSON("done_bytes", c->done_bytes),
+                          JSON("total_bytes", c->total_bytes), JSON("percent", percent_of(c)),
+                          JSON("bytes_per_second", c->bytes_per_second));
 }
 
-static void print_json_connections(struct hf_buf *out, const struct node *node)
+static json_t *fault_json(const struct fault *f)
 {
-    hf_buf_printf(out, ",\"refusals\":[");
-    for (unsigned i = 0; i < REFUSALS_MAX && *node->refusals[i]; i++) {
-        hf_buf_printf(out, "%s", i ? "," : "");
-        hf_json_string(out, hf_slice_str(node->refusals[i]), HF_JSON_TOOL);
-    }
-    hf_buf_put_u8(out, ']');
+    if (!is_fault(f->status))
+        return json_null();
+    return HF_JSON_OBJECT(JSON("kind", f->status), JSON("reason", f->reason), JSON("suspect_from_index", f->from_index),
+                          JSON("suspect_to_index", f->to_index), JSON("detected_time", f->detected_time),
+                          JSON("resolved_time", f->resolved_time));
 }
 
-static void print_json_fault(struct hf_buf *out, const char *name, const struct fault *f)
+static json_t *stall_json(const struct stall *s)
 {
-    hf_buf_printf(out, ",\"%s\":", name);
-    if (!is_fault(f->status)) {
-        hf_buf_printf(out, "null");
-        return;
-    }
-    hf_buf_printf(out, "{");
-    hf_json_member(out, "kind", f->status, HF_JSON_TOOL);
-    hf_json_member(out, "reason", f->reason, HF_JSON_TOOL);
-    hf_buf_printf(out,
-                  ",\"suspect_from_index\":%" PRIu64 ",\"suspect_to_index\":%" PRIu64 ",\"detected_time\":%" PRIu64
-                  ",\"resolved_time\":%" PRIu64 "}",
-                  f->from_index, f->to_index, f->detected_time, f->resolved_time);
+    return HF_JSON_OBJECT(JSON("index", s->index), JSON("command", s->command), JSON("commands", s->commands),
+                          JSON("user", s->user), JSON("seconds", s->seconds), JSON("starts", s->starts));
 }
 
-static void print_json_stall(struct hf_buf *out, const struct stall *s)
+/* Adds what only a node that answers can report. */
+static void add_answer(json_t *json, const struct node *n)
 {
-    if (s->index == 0) {
-        hf_buf_printf(out, ",\"stalled\":null");
-        return;
-    }
-    hf_buf_printf(out, ",\"stalled\":{\"index\":%" PRIu64 ",\"command\":%" PRIu64, s->index, s->command);
-    hf_json_member(out, "commands", s->commands, HF_JSON_TOOL);
-    hf_json_member(out, "user", s->user, HF_JSON_TOOL);
-    hf_buf_printf(out, ",\"seconds\":%" PRIu64 ",\"starts\":%" PRIu64 "}", s->seconds, s->starts);
+    json_t *refusals = json_array(), *copies = json_array();
+
+    for (unsigned i = 0; i < REFUSALS_MAX && *n->refusals[i]; i++)
+        json_array_append_new(refusals, hf_json_text(n->refusals[i]));
+    for (uint32_t i = 0; i < n->n_copies; i++)
+        json_array_append_new(copies, copy_json(&n->copies[i]));
+    HF_JSON_ADD(json, JSON("version", n->version), JSON("cluster_id", n->cluster_id), JSON("term", n->term),
+                JSON("leader_id", n->leader_id), JSON("commit_index", n->commit_index),
+                JSON("applied_index", n->applied_index), JSON("lag", n->lag), JSON("clients", n->clients),
+                JSON("rss_bytes", n->rss_bytes), JSON("uptime_s", n->uptime_s), JSON("member_role", n->member_role),
+                JSON("journal_bytes", n->journal_bytes), JSON("journal_bytes_max", n->journal_bytes_max),
+                JSON("level", n->level), JSON("level_max", n->level_max), JSON("level_supported", n->level_supported),
+                JSON("clock_ahead_ms", n->clock_ahead_ms), JSON("problem", n->problem), JSON("warning", n->warning),
+                JSON("archive_error", n->archive_error));
+    hf_tier_status_add_node_json(json, n->tier_keys);
+    HF_JSON_ADD(json, JSON("refusals", refusals), JSON("copies", copies),
+                JSON_OR_NULL(n->stall.index != 0, "stalled", stall_json(&n->stall)), JSON("repairs", n->n_repairs),
+                JSON("last_fault", fault_json(&n->last_fault)));
 }
 
-/* Appends the members of an object, without its braces. */
-static void put_json(struct hf_buf *out, const struct survey *s)
+static json_t *node_json(const struct node *n)
+{
+    json_t *json =
+        HF_JSON_OBJECT(JSON("id", n->id), JSON("address", n->address), JSON("peer_address", n->peer_address),
+                       JSON("name", n->name), JSON("zone", n->zone), JSON("sqlite_version", n->sqlite_version),
+                       JSON_FLAG("answers", n->is_answering), JSON("role", n->state));
+
+    if (n->is_answering)
+        add_answer(json, n);
+    return HF_JSON_ADD(json, JSON("fault", fault_json(&n->fault)));
+}
+
+static json_t *add_json(json_t *json, const struct survey *s)
 {
     struct zones zones = read_zones(s);
-    bool is_first = true;
+    json_t *nodes = json_array(),
+           *sql = HF_JSON_OBJECT(JSON("database_bytes", info_number(s, "sql_database_bytes")),
+                                 JSON("write_queue", info_number(s, "sql_write_queue")),
+                                 JSON("write_transactions", info_number(s, "sql_write_transactions")));
 
-    hf_buf_printf(out, "\"leader_id\":%" PRIu64, s->leader ? s->leader->id : 0);
-    hf_buf_printf(out, ",\"sql_index_faults\":%" PRIu64, info_number(s, "sql_index_faults"));
-    hf_buf_printf(out, ",\"upgrade_held\":%s", find_held(s) ? "true" : "false");
-    hf_buf_printf(out, ",\"drill\":%s", info_number(s, "raft_drill") != 0 ? "true" : "false");
-    hf_json_member(out, "critical_zone", zones.critical, HF_JSON_TOOL);
-    hf_json_member(out, "leader_zones", zones.preferred, HF_JSON_TOOL);
-    hf_json_member(out, "leader_zones_note", zones.note, HF_JSON_TOOL);
-    hf_buf_printf(out, ",\"nodes\":[");
-    for (uint32_t i = 0; i < s->n; i++) {
-        const struct node *node = &s->nodes[i];
-
-        if (node->is_duplicate)
-            continue;
-        hf_buf_printf(out, "%s{\"id\":%" PRIu64, is_first ? "" : ",", node->id);
-        is_first = false;
-        hf_json_member(out, "address", node->address, HF_JSON_TOOL);
-        hf_json_member(out, "peer_address", node->peer_address, HF_JSON_TOOL);
-        hf_json_member(out, "name", node->name, HF_JSON_TOOL);
-        hf_json_member(out, "zone", node->zone, HF_JSON_TOOL);
-        hf_json_member(out, "sqlite_version", node->sqlite_version, HF_JSON_TOOL);
-        hf_buf_printf(out, ",\"answers\":%s", node->is_answering ? "true" : "false");
-        hf_json_member(out, "role", node->state, HF_JSON_TOOL);
-        if (node->is_answering) {
-            hf_json_member(out, "version", node->version, HF_JSON_TOOL);
-            hf_json_member(out, "cluster_id", node->cluster_id, HF_JSON_TOOL);
-            hf_buf_printf(out,
-                          ",\"term\":%" PRIu64 ",\"leader_id\":%" PRIu64 ",\"commit_index\":%" PRIu64
-                          ",\"applied_index\":%" PRIu64 ",\"lag\":%" PRIu64 ",\"clients\":%" PRIu64
-                          ",\"rss_bytes\":%" PRIu64 ",\"uptime_s\":%" PRIu64,
-                          node->term, node->leader_id, node->commit_index, node->applied_index, node->lag,
-                          node->clients, node->rss_bytes, node->uptime_s);
-            hf_json_member(out, "member_role", node->member_role, HF_JSON_TOOL);
-            hf_buf_printf(out,
-                          ",\"journal_bytes\":%" PRIu64 ",\"journal_bytes_max\":%" PRIu64 ",\"level\":%" PRIu64
-                          ",\"level_max\":%" PRIu64 ",\"level_supported\":%" PRIu64 ",\"clock_ahead_ms\":%" PRId64,
-                          node->journal_bytes, node->journal_bytes_max, node->level, node->level_max,
-                          node->level_supported, node->clock_ahead_ms);
-            hf_json_member(out, "problem", node->problem, HF_JSON_TOOL);
-            hf_json_member(out, "warning", node->warning, HF_JSON_TOOL);
-            hf_json_member(out, "archive_error", node->archive_error, HF_JSON_TOOL);
-            hf_tier_status_put_node_json(out, node->tier_keys);
-            print_json_connections(out, node);
-            print_json_copies(out, node);
-            print_json_stall(out, &node->stall);
-            hf_buf_printf(out, ",\"repairs\":%" PRIu64, node->n_repairs);
-            print_json_fault(out, "last_fault", &node->last_fault);
-        }
-        print_json_fault(out, "fault", &node->fault);
-        hf_buf_put_u8(out, '}');
-    }
-    hf_buf_printf(out,
-                  "],\"sql\":{\"database_bytes\":%" PRIu64 ",\"write_queue\":%" PRIu64
-                  ",\"write_transactions\":%" PRIu64 "},\"following\":",
-                  info_number(s, "sql_database_bytes"), info_number(s, "sql_write_queue"),
-                  info_number(s, "sql_write_transactions"));
-    hf_follow_print_json(out, s->info);
-    hf_buf_printf(out, ",\"space\":");
-    hf_space_print_json(out, space_of(s));
-    hf_lost_triggers_put_json(out, space_of(s));
-    put_tenants(out, s);
-    hf_tier_status_put_json(out, tier_keys_of(s));
-    hf_buf_printf(out, ",\"archive\":%s", s->info ? "" : "null");
-    if (s->info)
-        hf_archive_print_json(out, s->info);
+    for (uint32_t i = 0; i < s->n; i++)
+        if (!s->nodes[i].is_duplicate)
+            json_array_append_new(nodes, node_json(&s->nodes[i]));
+    HF_JSON_ADD(json, JSON("leader_id", s->leader ? s->leader->id : 0),
+                JSON("sql_index_faults", info_number(s, "sql_index_faults")), JSON_FLAG("upgrade_held", find_held(s)),
+                JSON_FLAG("drill", info_number(s, "raft_drill") != 0), JSON("critical_zone", zones.critical),
+                JSON("leader_zones", zones.preferred), JSON("leader_zones_note", zones.note), JSON("nodes", nodes),
+                JSON("sql", sql), JSON("following", hf_follow_json(s->info)),
+                JSON("space", hf_space_json(space_of(s))));
+    hf_lost_triggers_add_json(json, space_of(s));
+    return HF_JSON_ADD(json, JSON_IF(info_number(s, "tenants") != 0, "tenants", tenants_json(s)),
+                       JSON("tier_keys", hf_tier_status_json(tier_keys_of(s))),
+                       JSON_OR_NULL(s->info, "archive", hf_archive_json(s->info)));
 }
 
 /* ---- the result --------------------------------------------------------------------------------------- */
@@ -1036,10 +988,11 @@ static struct survey *survey_shard(struct hf_tool *tool, const struct survey *fi
 }
 
 /* In JSON, the top level describes shard 0, as it does without shards. */
-static int report_shards(struct hf_tool *tool, struct survey *first, struct hf_buf *json)
+static int report_shards(struct hf_tool *tool, struct survey *first, json_t *json)
 {
     struct hf_shard_view view;
     struct hf_site_status site = {0};
+    json_t *shards = json ? json_array() : NULL;
     uint64_t lowest_held_level = UINT64_MAX, highest_level = 0;
     bool is_healthy = true;
 
@@ -1058,12 +1011,10 @@ static int report_shards(struct hf_tool *tool, struct survey *first, struct hf_b
             highest_level = s->leader->level;
         if (json) {
             if (k == 0)
-                put_json(json, s);
-            hf_buf_printf(json, "%s{", k == 0 ? ",\"shards\":[" : ",");
-            hf_shard_view_put_shard(&view, k, json);
-            hf_buf_printf(json, ",\"healthy\":%s,\"status\":{", code == HF_TOOL_OK ? "true" : "false");
-            put_json(json, s);
-            hf_buf_printf(json, "}}");
+                add_json(json, s);
+            json_array_append_new(shards, HF_JSON_ADD(hf_shard_view_shard_json(&view, k),
+                                                      JSON_FLAG("healthy", code == HF_TOOL_OK),
+                                                      JSON("status", add_json(json_object(), s))));
         } else {
             if (s != first)
                 printf("shard %" PRIu32 "%s\n", k, code == HF_TOOL_NO_SERVER ? ": no node answers" : "");
@@ -1075,8 +1026,7 @@ static int report_shards(struct hf_tool *tool, struct survey *first, struct hf_b
             free_survey(s);
     }
     if (json) {
-        hf_buf_printf(json, "],");
-        hf_shard_view_put_cluster(&view, json);
+        hf_shard_view_add_json(&view, HF_JSON_ADD(json, JSON("shards", shards)));
     } else {
         hf_shard_view_print(&view);
         if (highest_level > lowest_held_level)
@@ -1095,14 +1045,14 @@ static bool uses_shards(const struct hf_listing *l)
     return l && (l->n_shards > 1 || l->is_splitting || hf_listing_has_staged(l));
 }
 
-static int report(struct hf_tool *tool, struct survey *s, struct hf_buf *json)
+static int report(struct hf_tool *tool, struct survey *s, json_t *json)
 {
     int code = exit_code_of(s);
 
     if (uses_shards(s->listing))
         return report_shards(tool, s, json);
     if (json)
-        put_json(json, s);
+        add_json(json, s);
     else if (code != HF_TOOL_NO_SERVER)
         print_table(s);
     if (s->n_shards > 1)
@@ -1131,8 +1081,8 @@ static void print_help(void)
 
 int hf_tool_status(struct hf_tool *tool, int argc, char **argv)
 {
-    struct hf_buf json = {0};
     struct survey *s;
+    json_t *json;
     int code;
 
     if (!hf_options_parse(tool, NULL, argc, argv, print_help, NULL, 0, &code))
@@ -1144,12 +1094,12 @@ int hf_tool_status(struct hf_tool *tool, int argc, char **argv)
     for (uint32_t i = 0; i < tool->n_servers; i++)
         add_address(s, tool->servers[i]);
     survey_nodes(tool, s);
-    code = report(tool, s, tool->style == HF_TOOL_JSON ? &json : NULL);
-    if (json.len != 0 && s->n_shards <= 1)
-        report_site(s, &json);
-    if (json.len != 0)
-        printf("{%.*s}\n", (int)json.len, (const char *)json.data);
-    hf_buf_free(&json);
+    json = tool->style == HF_TOOL_JSON ? json_object() : NULL;
+    code = report(tool, s, json);
+    if (json && s->n_shards <= 1)
+        report_site(s, json);
+    if (json)
+        hf_json_print(json);
     free_survey(s);
     return code;
 }

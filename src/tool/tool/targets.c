@@ -1,7 +1,6 @@
 /* targets.c: see targets.h. */
 #include "tool/targets.h"
 
-#include "base/json.h"
 #include "base/mem.h"
 #include "tool/shards.h"
 
@@ -125,13 +124,10 @@ redisReply *hf_target_ask(struct hf_target *t, const char *command, int type)
     return NULL;
 }
 
-void hf_target_open_json(struct hf_buf *out, const struct hf_targets *all, size_t i)
+json_t *hf_target_json(const struct hf_target *t)
 {
-    hf_buf_printf(out, "%s{", i ? "," : "");
-    hf_json_member(out, "name", all->at[i].name, HF_JSON_TOOL);
-    hf_json_member(out, "address", all->at[i].address, HF_JSON_TOOL);
-    hf_json_member(out, "result", all->at[i].result, HF_JSON_TOOL);
-    hf_json_member(out, "detail", all->at[i].detail, HF_JSON_TOOL);
+    return HF_JSON_OBJECT(JSON("name", t->name), JSON("address", t->address), JSON("result", t->result),
+                          JSON("detail", t->detail));
 }
 
 bool hf_target_is_progress_due(struct hf_tool_progress *clock)

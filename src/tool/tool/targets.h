@@ -2,6 +2,7 @@
 #ifndef HF_TOOL_TARGETS_H
 #define HF_TOOL_TARGETS_H
 
+#include "tool/json.h"
 #include "tool/options.h"
 
 #define HF_TARGET_POLL_MS 100
@@ -30,8 +31,7 @@ bool hf_target_connect(const struct hf_tool *tool, struct hf_target *t);
 redisReply *hf_target_ask(struct hf_target *t, const char *command, int type);
 /* Records the outcome and closes the connection. */
 void hf_target_finish(struct hf_target *t, const char *result, const char *detail);
-/* Appends element i of a JSON array: an object with the common members, without its closing brace. */
-void hf_target_open_json(struct hf_buf *out, const struct hf_targets *all, size_t i);
+json_t *hf_target_json(const struct hf_target *t);
 
 /* Whether the progress should be printed now; if so, the interval starts again. */
 bool hf_target_is_progress_due(struct hf_tool_progress *clock);

@@ -1,7 +1,6 @@
 /* tier_status.c: see tier_status.h. */
 #include "tool/tier_status.h"
 
-#include "base/json.h"
 #include "base/names.h"
 
 #include <inttypes.h>
@@ -57,24 +56,21 @@ void hf_tier_status_print_node(uint64_t id, const redisReply *keys, const redisR
                HF_NODE_LABEL(id), *own ? "encrypt the tier with key " : "not encrypt the tier", own);
 }
 
-void hf_tier_status_put_json(struct hf_buf *out, const redisReply *keys)
+json_t *hf_tier_status_json(const redisReply *keys)
 {
     const redisReply *list = list_of(keys);
+    json_t *json = list ? json_array() : json_null();
 
-    hf_buf_printf(out, ",\"tier_keys\":%s", list ? "[" : "null");
-    if (!list)
-        return;
-    for (size_t i = 0; i < list->elements; i++) {
-        hf_buf_printf(out, "%s{", i != 0 ? "," : "");
-        hf_json_member(out, "id", hf_tool_text(list->element[i], "id"), HF_JSON_TOOL);
-        hf_buf_printf(out, ",\"objects\":%" PRIu64 ",\"unused_objects\":%" PRIu64 "}",
-                      hf_tool_uint(list->element[i], "objects"), hf_tool_uint(list->element[i], "unused-objects"));
-    }
-    hf_buf_put_u8(out, ']');
+    for (size_t i = 0; list && i < list->elements; i++)
+        json_array_append_new(json,
+                              HF_JSON_OBJECT(JSON("id", hf_tool_text(list->element[i], "id")),
+                                             JSON("objects", hf_tool_uint(list->element[i], "objects")),
+                                             JSON("unused_objects", hf_tool_uint(list->element[i], "unused-objects"))));
+    return json;
 }
 
-void hf_tier_status_put_node_json(struct hf_buf *out, const redisReply *keys)
+void hf_tier_status_add_node_json(json_t *node, const redisReply *keys)
 {
-    hf_json_member(out, "tier_key", node_key(keys) ? node_key(keys) : "", HF_JSON_TOOL);
-    hf_json_member(out, "tier_error", hf_tier_status_error(keys), HF_JSON_TOOL);
+    HF_JSON_ADD(node, JSON("tier_key", node_key(keys) ? node_key(keys) : ""),
+                JSON("tier_error", hf_tier_status_error(keys)));
 }

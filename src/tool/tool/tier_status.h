@@ -3,6 +3,7 @@
 #ifndef HF_TOOL_TIER_STATUS_H
 #define HF_TOOL_TIER_STATUS_H
 
+#include "tool/json.h"
 #include "tool/tools.h"
 
 /* Returns the key that the node lacks as a sentence, or "". */
@@ -14,8 +15,8 @@ void hf_tier_status_print(const redisReply *keys);
  */
 void hf_tier_status_print_node(uint64_t id, const redisReply *keys, const redisReply *first);
 
-/* These append members of an object, each after a comma. */
-void hf_tier_status_put_json(struct hf_buf *out, const redisReply *keys);
-void hf_tier_status_put_node_json(struct hf_buf *out, const redisReply *keys);
+/* An array, or null. */
+json_t *hf_tier_status_json(const redisReply *keys);
+void hf_tier_status_add_node_json(json_t *node, const redisReply *keys);
 
 #endif

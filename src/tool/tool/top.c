@@ -1,8 +1,8 @@
 /* top.c: `holdfast top`: adds up HF.TOP of all nodes. It connects to each one, so it needs no leader. */
 #include "tool/top.h"
 
-#include "base/json.h"
 #include "base/mem.h"
+#include "tool/json.h"
 #include "tool/table.h"
 #include "tool/targets.h"
 
@@ -195,22 +195,19 @@ static size_t rank_rows(const struct top *top, struct row *rows, size_t n_all)
 
 /* ---- printing ------------------------------------------------------------------------------------ */
 
-static void put_json(struct hf_buf *out, int kind, const struct row *rows, size_t n)
+static json_t *rows_json(int kind, const struct row *rows, size_t n)
 {
-    hf_buf_printf(out, ",\"%s\":[", fields[kind]);
-    for (const struct row *r = rows; r < rows + n; r++) {
-        hf_buf_printf(out, "%s{\"name\":", r != rows ? "," : "");
-        hf_json_string(out, r->name, HF_JSON_TOOL);
-        if (r->tenant.len != 0) {
-            hf_buf_printf(out, ",\"tenant\":");
-            hf_json_string(out, r->tenant, HF_JSON_TOOL);
-        }
-        if (kind == KEYS)
-            hf_buf_printf(out, ",\"database\":%" PRIu64, r->database);
-        hf_buf_printf(out, ",\"reads\":%.3f,\"writes\":%.3f,\"bytes\":%.1f,\"busy\":%.6f}", r->of[REQUESTS] - r->writes,
-                      r->writes, r->of[BYTES], r->of[BUSY]);
-    }
-    hf_buf_put_u8(out, ']');
+    json_t *list = json_array();
+
+    for (const struct row *r = rows; r < rows + n; r++)
+        json_array_append_new(list,
+                              HF_JSON_OBJECT(JSON("name", r->name), JSON_IF(r->tenant.len != 0, "tenant", r->tenant),
+                                             JSON_IF(kind == KEYS, "database", r->database),
+                                             JSON("reads", hf_json_fixed(r->of[REQUESTS] - r->writes, 3)),
+                                             JSON("writes", hf_json_fixed(r->writes, 3)),
+                                             JSON("bytes", hf_json_fixed(r->of[BYTES], 1)),
+                                             JSON("busy", hf_json_fixed(r->of[BUSY], 6))));
+    return list;
 }
 
 static void put_table(struct hf_buf *out, int kind, const struct row *rows, size_t n)
@@ -241,15 +238,14 @@ static void put_table(struct hf_buf *out, int kind, const struct row *rows, size
     hf_table_put(out, &table);
 }
 
-static void put_nodes_as_json(struct hf_buf *out, const struct top *top)
+static json_t *nodes_json(const struct top *top)
 {
-    hf_buf_printf(out, "{\"ok\":%s,\"seconds\":%" PRIu64 ",\"nodes\":[",
-                  hf_targets_are_ok(&top->nodes) ? "true" : "false", top->seconds);
-    for (size_t i = 0; i < top->nodes.n; i++) {
-        hf_target_open_json(out, &top->nodes, i);
-        hf_buf_put_u8(out, '}');
-    }
-    hf_buf_put_u8(out, ']');
+    json_t *nodes = json_array();
+
+    for (size_t i = 0; i < top->nodes.n; i++)
+        json_array_append_new(nodes, hf_target_json(&top->nodes.at[i]));
+    return HF_JSON_OBJECT(JSON_FLAG("ok", hf_targets_are_ok(&top->nodes)), JSON("seconds", top->seconds),
+                          JSON("nodes", nodes));
 }
 
 static void put_nodes(struct hf_buf *out, const struct top *top)
@@ -271,17 +267,25 @@ static void put_nodes(struct hf_buf *out, const struct top *top)
 static void print_top(const struct top *top, bool is_json)
 {
     struct hf_buf out = {0};
+    json_t *json = is_json ? nodes_json(top) : NULL;
 
-    (is_json ? put_nodes_as_json : put_nodes)(&out, top);
+    if (!json)
+        put_nodes(&out, top);
     for (int kind = 0; kind < KINDS; kind++) {
         size_t n;
         struct row *rows = read_rows(top, kind, &n);
 
-        (is_json ? put_json : put_table)(&out, kind, rows, rank_rows(top, rows, n));
+        n = rank_rows(top, rows, n);
+        if (json)
+            HF_JSON_ADD(json, JSON(fields[kind], rows_json(kind, rows, n)));
+        else
+            put_table(&out, kind, rows, n);
         hf_free(rows);
     }
-    hf_buf_printf(&out, "%s", is_json ? "}\n" : "");
-    fwrite(out.data, 1, out.len, stdout);
+    if (json)
+        hf_json_print(json);
+    else
+        fwrite(out.data, 1, out.len, stdout);
     hf_buf_free(&out);
 }
 

@@ -2,11 +2,11 @@
  * step follows from a new listing, so a repeated command continues where an interrupted one has ended. */
 #include "acl/losses.h"
 #include "base/crashpoint.h"
-#include "base/json.h"
 #include "base/mem.h"
 #include "entry/entry.h"
 #include "local/local.h"
 #include "tool/client.h"
+#include "tool/json.h"
 #include "tool/options.h"
 #include "tool/shards.h"
 #include "tool/times.h"
@@ -348,18 +348,12 @@ static int fail(const struct upgrade *u, int code)
 
 static void print_result(const struct upgrade *u, bool was_held)
 {
-    struct hf_buf out = {0};
-
-    if (u->tool->style == HF_TOOL_JSON) {
-        hf_buf_printf(&out, "{\"level\":%" PRIu32 ",\"was_held\":%s", u->level, was_held ? "true" : "false");
-        hf_json_member(&out, "restore_options", u->restore_at, HF_JSON_TOOL);
-        hf_buf_put_u8(&out, '}');
-    } else {
-        hf_buf_printf(&out, "%s; the cluster has feature level %" PRIu32 ".",
-                      was_held ? "The upgrade is finalized" : "No upgrade is held", u->level);
-    }
-    printf("%.*s\n", (int)out.len, (const char *)out.data);
-    hf_buf_free(&out);
+    if (u->tool->style == HF_TOOL_JSON)
+        hf_json_print(HF_JSON_OBJECT(JSON("level", u->level), JSON_FLAG("was_held", was_held),
+                                     JSON("restore_options", u->restore_at)));
+    else
+        printf("%s; the cluster has feature level %" PRIu32 ".\n",
+               was_held ? "The upgrade is finalized" : "No upgrade is held", u->level);
 }
 
 static int finalize(struct upgrade *u, bool is_sure)

@@ -15,3 +15,5 @@ test('kafka-keys', executable('test_kafka_keys', files('test_kafka_keys.c'), obj
   dependencies: [base_dep, check_dep]), suite: 'unit', env: ['CK_FORK=no'], timeout: 120)
 test('split', executable('test_split', files('test_split.c'), objects: shell_lib.extract_objects('split.c'),
   dependencies: [base_dep, sqlite_dep, check_dep]), suite: 'unit', env: ['CK_FORK=no'])
+test('output', executable('test_output', files('test_output.c'), objects: tool_lib.extract_objects('errors.c', 'json.c', 'table.c'),
+  dependencies: [base_dep, hiredis_tool_dep, jansson_dep, check_dep]), suite: 'unit', env: ['CK_FORK=no'], timeout: 120)
