@@ -4,11 +4,11 @@
 #include "data/backup_set.h"
 #include "data/segments.h"
 
-#include "base/json.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "data/backup_tenant.h"
 #include "store/store.h"
+#include "tool/json.h"
 #include "tool/options.h"
 #include "tool/tenants.h"
 
@@ -108,14 +108,14 @@ static uint32_t find_candidates(struct hf_tool *tool, struct candidate *list, in
 
 /* ---- a backup --------------------------------------------------------------------------------------------- */
 
-static void put_json_end(struct hf_buf *out, const struct hf_backup_info *info)
+/* Adds the last members. */
+static void print_json(json_t *json, const struct hf_backup_info *info)
 {
-    if (*info->key_id)
-        hf_buf_printf(out, ",\"key_id\":\"%s\"", info->key_id);
+    HF_JSON_ADD(json, JSON_IF(*info->key_id, "key_id", info->key_id));
     if (info->records != HF_BACKUP_UNSPECIFIED)
-        hf_buf_printf(out, ",\"records\":\"%s\",\"record_bytes\":%" PRIu64 ",\"remote_segments\":%" PRIu64,
-                      hf_backup_records_name(info->records), info->record_bytes, info->n_remote);
-    hf_buf_printf(out, "}\n");
+        HF_JSON_ADD(json, JSON("records", hf_backup_records_name(info->records)),
+                    JSON("record_bytes", info->record_bytes), JSON("remote_segments", info->n_remote));
+    hf_json_print(json);
 }
 
 static void put_records(struct hf_buf *out, const char *label, const struct hf_backup_info *info)
@@ -137,22 +137,18 @@ static void print_result(const struct hf_tool *tool, const char *node, const cha
     char database[32], file[32];
 
     if (tool->style == HF_TOOL_JSON) {
-        hf_buf_printf(&out, "{");
-        hf_json_member(&out, "file", path, HF_JSON_TOOL);
-        hf_json_member(&out, "node", node, HF_JSON_TOOL);
-        hf_buf_printf(&out,
-                      ",\"index\":%" PRIu64 ",\"term\":%" PRIu64 ",\"digest\":\"%s\",\"bytes\":%" PRIu64
-                      ",\"file_bytes\":%" PRIu64,
-                      info->index, info->term, info->digest, info->bytes, file_bytes);
-        put_json_end(&out, info);
-    } else {
-        hf_tool_format_bytes(database, sizeof database, info->bytes);
-        hf_tool_format_bytes(file, sizeof file, file_bytes);
-        hf_buf_printf(&out, "%s: the state at index %" PRIu64 " from %s, %s (database %s", path, info->index, node,
-                      file, database);
-        put_records(&out, ", records ", info);
-        hf_buf_printf(&out, ")%s%s\n", *info->key_id ? ", encrypted with key " : "", info->key_id);
+        print_json(HF_JSON_OBJECT(JSON("file", path), JSON("node", node), JSON("index", info->index),
+                                  JSON("term", info->term), JSON("digest", info->digest), JSON("bytes", info->bytes),
+                                  JSON("file_bytes", file_bytes)),
+                   info);
+        return;
     }
+    hf_tool_format_bytes(database, sizeof database, info->bytes);
+    hf_tool_format_bytes(file, sizeof file, file_bytes);
+    hf_buf_printf(&out, "%s: the state at index %" PRIu64 " from %s, %s (database %s", path, info->index, node, file,
+                  database);
+    put_records(&out, ", records ", info);
+    hf_buf_printf(&out, ")%s%s\n", *info->key_id ? ", encrypted with key " : "", info->key_id);
     fwrite(out.data, 1, out.len, stdout);
     hf_buf_free(&out);
 }
@@ -342,38 +338,28 @@ static int run_verify(struct hf_tool *tool, const char *path, const char *tmp, b
         if (!tmp && strstr(why, database)) /* it is not the backup that is wrong */
             snprintf(why + n, sizeof why - n, "; --tmp DIR unpacks it elsewhere");
         hf_tool_error("%s", why);
-        if (tool->style == HF_TOOL_JSON) {
-            hf_buf_printf(&out, "{");
-            hf_json_member(&out, "file", path, HF_JSON_TOOL);
-            hf_buf_printf(&out, ",\"sound\":false");
-            hf_json_member(&out, "error", why, HF_JSON_TOOL);
-            hf_buf_printf(&out, "}\n");
-            fwrite(out.data, 1, out.len, stdout);
-            hf_buf_free(&out);
-        }
+        if (tool->style == HF_TOOL_JSON)
+            hf_json_print(HF_JSON_OBJECT(JSON("file", path), JSON_FLAG("sound", false), JSON("error", why)));
         return HF_TOOL_FAILED;
     }
     if (tool->style == HF_TOOL_JSON) {
-        hf_buf_printf(&out, "{");
-        hf_json_member(&out, "file", path, HF_JSON_TOOL);
-        hf_buf_printf(&out,
-                      ",\"sound\":true,\"index\":%" PRIu64 ",\"term\":%" PRIu64 ",\"level\":%" PRIu64
-                      ",\"bytes\":%" PRIu64 ",\"digest\":\"%s\",\"cluster_id\":\"%s\",\"node_id\":%" PRIu64
-                      ",\"created_at\":\"%s\",\"holdfast_version\":\"%s\"",
-                      info.index, info.term, info.level, info.bytes, info.digest, info.cluster_id, info.node_id,
-                      info.created_at, info.version);
-        put_json_end(&out, &info);
-    } else {
-        hf_tool_format_bytes(bytes, sizeof bytes, info.bytes);
-        hf_buf_printf(&out,
-                      "%s is %s.\n  made        %s by holdfast %s, from node %" PRIu64 " of cluster %s\n"
-                      "  state       index %" PRIu64 ", term %" PRIu64 ", feature level %" PRIu64 "\n"
-                      "  digest      %s\n  database    %s",
-                      path, info.n_remote != 0 ? "a sound partial backup" : "sound", info.created_at, info.version,
-                      info.node_id, info.cluster_id, info.index, info.term, info.level, info.digest, bytes);
-        put_records(&out, "\n  records     ", &info);
-        hf_buf_printf(&out, "%s%s\n", *info.key_id ? "\n  encrypted   with key " : "", info.key_id);
+        print_json(HF_JSON_OBJECT(JSON("file", path), JSON_FLAG("sound", true), JSON("index", info.index),
+                                  JSON("term", info.term), JSON("level", info.level), JSON("bytes", info.bytes),
+                                  JSON("digest", info.digest), JSON("cluster_id", info.cluster_id),
+                                  JSON("node_id", info.node_id), JSON("created_at", info.created_at),
+                                  JSON("holdfast_version", info.version)),
+                   &info);
+        return HF_TOOL_OK;
     }
+    hf_tool_format_bytes(bytes, sizeof bytes, info.bytes);
+    hf_buf_printf(&out,
+                  "%s is %s.\n  made        %s by holdfast %s, from node %" PRIu64 " of cluster %s\n"
+                  "  state       index %" PRIu64 ", term %" PRIu64 ", feature level %" PRIu64 "\n"
+                  "  digest      %s\n  database    %s",
+                  path, info.n_remote != 0 ? "a sound partial backup" : "sound", info.created_at, info.version,
+                  info.node_id, info.cluster_id, info.index, info.term, info.level, info.digest, bytes);
+    put_records(&out, "\n  records     ", &info);
+    hf_buf_printf(&out, "%s%s\n", *info.key_id ? "\n  encrypted   with key " : "", info.key_id);
     fwrite(out.data, 1, out.len, stdout);
     hf_buf_free(&out);
     return HF_TOOL_OK;

@@ -1,7 +1,6 @@
 /* backup_set.c: see backup_set.h. */
 #include "data/backup_set.h"
 
-#include "base/json.h"
 #include "base/mem.h"
 #include "command/stored_map.h"
 #include "common/common.h"
@@ -55,12 +54,15 @@ const char *hf_backup_set_list_missing(const struct hf_backup_set *set, char sep
     return out;
 }
 
-void hf_backup_set_put_json(const struct hf_backup_set *set, struct hf_buf *out)
+json_t *hf_backup_set_json(const struct hf_backup_set *set, const char *dir)
 {
-    char list[HF_SET_LIST_BYTES];
+    json_t *missing = json_array();
 
-    hf_buf_printf(out, ",\"partial\":%s,\"missing_shards\":[%s]", set->missing != 0 ? "true" : "false",
-                  hf_backup_set_list_missing(set, ',', list));
+    for (uint32_t shard = 0; shard < set->n_shards && shard < HF_SHARDS_MAX; shard++)
+        if (hf_backup_set_lacks(set, shard))
+            json_array_append_new(missing, json_integer(shard));
+    return HF_JSON_OBJECT(JSON("directory", dir), JSON_FLAG("partial", set->missing != 0),
+                          JSON("missing_shards", missing));
 }
 
 static size_t format_manifest(const struct hf_backup_set *set, char out[MANIFEST_BYTES_MAX])
@@ -245,7 +247,6 @@ int hf_backup_set_verify(const struct hf_tool *tool, const char *dir, const stru
     char *database = hf_asprintf("%s/shard.%ld.verify", options->tmp ? options->tmp : dir, (long)getpid());
     struct hf_backup_info info = {0};
     struct hf_backup_set set;
-    struct hf_buf out = {0};
     char list[HF_SET_LIST_BYTES];
     bool is_sound = read_manifest(dir, &set);
     uint64_t n_remote = 0;
@@ -262,25 +263,19 @@ int hf_backup_set_verify(const struct hf_tool *tool, const char *dir, const stru
     if (is_sound && n_remote != 0 && !options->may_be_partial)
         is_sound = hf_tool_fail(false, HF_BACKUP_LACKS_TIER, dir, n_remote);
     if (tool->style == HF_TOOL_JSON) {
-        hf_buf_printf(&out, "{");
-        hf_json_member(&out, "directory", dir, HF_JSON_TOOL);
-        hf_backup_set_put_json(&set, &out);
-        hf_buf_printf(&out, ",\"sound\":%s,\"shards\":%" PRIu32 "}\n", is_sound ? "true" : "false", set.n_shards);
+        hf_json_print(
+            HF_JSON_ADD(hf_backup_set_json(&set, dir), JSON_FLAG("sound", is_sound), JSON("shards", set.n_shards)));
     } else if (is_sound) {
-        hf_buf_printf(&out,
-                      "%s is %s%s%s.\n  made        %s by holdfast %s, from cluster %s\n  shards      %" PRIu32
-                      ", at one restore point\n",
-                      dir,
-                      set.missing != 0 ? "a sound partial backup, without shard "
-                      : n_remote != 0  ? "a sound partial backup"
-                                       : "sound",
-                      hf_backup_set_list_missing(&set, ',', list),
-                      n_remote != 0 ? ", without the records in the tier" : "", info.created_at, info.version,
-                      info.cluster_id, set.n_shards - (uint32_t)__builtin_popcountll(set.missing));
+        printf("%s is %s%s%s.\n  made        %s by holdfast %s, from cluster %s\n  shards      %" PRIu32
+               ", at one restore point\n",
+               dir,
+               set.missing != 0 ? "a sound partial backup, without shard "
+               : n_remote != 0  ? "a sound partial backup"
+                                : "sound",
+               hf_backup_set_list_missing(&set, ',', list), n_remote != 0 ? ", without the records in the tier" : "",
+               info.created_at, info.version, info.cluster_id,
+               set.n_shards - (uint32_t)__builtin_popcountll(set.missing));
     }
-    if (out.len != 0)
-        fwrite(out.data, 1, out.len, stdout);
-    hf_buf_free(&out);
     hf_free(set.map);
     hf_free(database);
     return is_sound ? HF_TOOL_OK : HF_TOOL_FAILED;

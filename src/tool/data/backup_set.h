@@ -14,6 +14,7 @@
 #include "data/fence.h"
 #include "replay/cut.h"
 #include "replay/replay.h"
+#include "tool/json.h"
 
 #define HF_SET_MANIFEST "%s/manifest"
 #define HF_SET_FILE     "%s/shard-%u.zst"
@@ -36,8 +37,8 @@ static inline bool hf_backup_set_lacks(const struct hf_backup_set *set, uint32_t
 #define HF_SET_LIST_BYTES (3 * HF_SHARDS_MAX)
 /* Writes the missing shards with this separator, and returns `out`. */
 const char *hf_backup_set_list_missing(const struct hf_backup_set *set, char separator, char out[HF_SET_LIST_BYTES]);
-/* Appends the JSON members "partial" and "missing_shards", each after a comma. */
-void hf_backup_set_put_json(const struct hf_backup_set *set, struct hf_buf *out);
+/* An object with the members "directory", "partial" and "missing_shards". */
+json_t *hf_backup_set_json(const struct hf_backup_set *set, const char *dir);
 
 /* Whether the path is a directory with such a backup, complete or not. */
 bool hf_backup_set_is_one(const char *dir);

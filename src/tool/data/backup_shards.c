@@ -2,9 +2,9 @@
  * thread, because a node discards a copy that is not read. */
 #include "data/backup_set.h"
 
-#include "base/json.h"
 #include "base/mem.h"
 #include "tool/info.h"
+#include "tool/json.h"
 #include "tool/shards.h"
 
 #include <errno.h>
@@ -219,34 +219,23 @@ static enum hf_backup_outcome fetch_parts(struct attempt *a)
 
 static void print_result(const struct attempt *a)
 {
-    bool is_json = a->tool->style == HF_TOOL_JSON;
-    struct hf_buf out = {0};
+    json_t *shards = a->tool->style == HF_TOOL_JSON ? json_array() : NULL;
     char size[32], list[HF_SET_LIST_BYTES];
 
     if (a->set.missing != 0)
         hf_tool_error("warning: %s is a partial backup, without shard %s", a->set.dir,
                       hf_backup_set_list_missing(&a->set, ',', list));
-    if (is_json) {
-        hf_buf_printf(&out, "{");
-        hf_json_member(&out, "directory", a->set.dir, HF_JSON_TOOL);
-        hf_backup_set_put_json(&a->set, &out);
-        hf_buf_printf(&out, ",\"shards\":[");
-    }
     for (const struct part *p = a->parts; p < a->parts + a->n_parts; p++) {
-        if (is_json) {
-            hf_buf_printf(&out, "%s{", p == a->parts ? "" : ",");
-            hf_json_member(&out, "file", p->path, HF_JSON_TOOL);
-            hf_json_member(&out, "node", p->node, HF_JSON_TOOL);
-            hf_buf_printf(&out, ",\"index\":%" PRIu64 ",\"file_bytes\":%" PRIu64 "}", p->info.index, p->file_bytes);
-        } else {
-            hf_tool_format_bytes(size, sizeof size, p->file_bytes);
-            hf_buf_printf(&out, "%s: the state at index %" PRIu64 " from %s, %s\n", p->path, p->info.index, p->node,
-                          size);
-        }
+        hf_tool_format_bytes(size, sizeof size, p->file_bytes);
+        if (shards)
+            json_array_append_new(shards,
+                                  HF_JSON_OBJECT(JSON("file", p->path), JSON("node", p->node),
+                                                 JSON("index", p->info.index), JSON("file_bytes", p->file_bytes)));
+        else
+            printf("%s: the state at index %" PRIu64 " from %s, %s\n", p->path, p->info.index, p->node, size);
     }
-    hf_buf_printf(&out, "%s", is_json ? "]}\n" : "");
-    fwrite(out.data, 1, out.len, stdout);
-    hf_buf_free(&out);
+    if (shards)
+        hf_json_print(HF_JSON_ADD(hf_backup_set_json(&a->set, a->set.dir), JSON("shards", shards)));
 }
 
 static enum hf_backup_outcome take(struct attempt *a)

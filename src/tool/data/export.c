@@ -6,9 +6,9 @@
 #include "data/export_sqlite.h"
 #include "data/state_file.h"
 
-#include "base/json.h"
 #include "base/mem.h"
 #include "store/pages.h"
+#include "tool/json.h"
 #include "tool/sql_database.h"
 #include "tool/tenants.h"
 
@@ -189,16 +189,16 @@ static bool finish_file(const struct plan *plan, const char *part, int fd, uint6
 
 static void print_result(const struct hf_tool *tool, const struct plan *plan, uint64_t index, uint64_t bytes)
 {
-    bool is_json = tool->style == HF_TOOL_JSON;
     struct hf_buf out = {0};
     char size[32];
 
-    if (is_json) {
-        hf_buf_printf(&out, "{");
-        hf_json_member(&out, "file", plan->out, HF_JSON_TOOL);
-        if (!plan->rdb.follows_shard)
-            hf_buf_printf(&out, ",\"index\":%" PRIu64, index);
-        hf_buf_printf(&out, ",\"bytes\":%" PRIu64, bytes);
+    if (tool->style == HF_TOOL_JSON) {
+        json_t *json = HF_JSON_OBJECT(JSON("file", plan->out), JSON_IF(!plan->rdb.follows_shard, "index", index),
+                                      JSON("bytes", bytes));
+
+        if (plan->format == FORMAT_RDB)
+            export_add_rdb_counts(&plan->rdb, json);
+        hf_json_put(&out, json);
     } else {
         hf_tool_format_bytes(size, sizeof size, bytes);
         hf_buf_printf(&out, "%s: ", plan->is_piped ? "standard output" : plan->out);
@@ -206,10 +206,10 @@ static void print_result(const struct hf_tool *tool, const struct plan *plan, ui
             hf_buf_printf(&out, "the state at index %" PRIu64 ", %s", index, size);
         else
             hf_buf_printf(&out, "all shards, %s", size);
+        if (plan->format == FORMAT_RDB)
+            export_put_rdb_counts(&plan->rdb, &out);
     }
-    if (plan->format == FORMAT_RDB)
-        export_put_rdb_counts(&plan->rdb, is_json, &out);
-    hf_buf_printf(&out, "%s\n", is_json ? "}" : "");
+    hf_buf_put_u8(&out, '\n');
     fwrite(out.data, 1, out.len, plan->is_piped ? stderr : stdout);
     hf_buf_free(&out);
 }

@@ -112,7 +112,7 @@ bool export_write_rdb_of_shards(struct hf_export *e, const struct hf_state_input
     return code == HF_TOOL_OK;
 }
 
-void export_put_rdb_counts(const struct hf_export *e, bool is_json, struct hf_buf *out)
+void export_put_rdb_counts(const struct hf_export *e, struct hf_buf *out)
 {
     static const char *const releases[] = {[HF_RDB_REDIS_7_2] = "Redis 7.2 or Valkey",
                                            [HF_RDB_VALKEY_9] = "Valkey 9",
@@ -120,16 +120,18 @@ void export_put_rdb_counts(const struct hf_export *e, bool is_json, struct hf_bu
                                            [HF_RDB_REDIS_8_6] = "Redis 8.6",
                                            [HF_RDB_REDIS_8_8] = "Redis 8.8"};
 
-    if (!is_json) {
-        hf_buf_printf(out, ", %" PRIu64 " key%s", e->keys, e->keys == 1 ? "" : "s");
-        if (e->libraries != 0)
-            hf_buf_printf(out, ", %" PRIu64 " function librar%s", e->libraries, e->libraries == 1 ? "y" : "ies");
-        if (e->target.format != HF_RDB_REDIS_7_0)
-            hf_buf_printf(out, "; it needs at least %s", releases[e->target.format]);
-        return;
-    }
-    hf_buf_printf(out, ",\"keys\":%" PRIu64 ",\"libraries\":%" PRIu64 ",\"losses\":{", e->keys, e->libraries);
+    hf_buf_printf(out, ", %" PRIu64 " key%s", e->keys, e->keys == 1 ? "" : "s");
+    if (e->libraries != 0)
+        hf_buf_printf(out, ", %" PRIu64 " function librar%s", e->libraries, e->libraries == 1 ? "y" : "ies");
+    if (e->target.format != HF_RDB_REDIS_7_0)
+        hf_buf_printf(out, "; it needs at least %s", releases[e->target.format]);
+}
+
+void export_add_rdb_counts(const struct hf_export *e, json_t *result)
+{
+    json_t *losses = json_object();
+
     for (enum hf_export_loss loss = 0; loss < HF_LOSSES; loss++)
-        hf_buf_printf(out, "%s\"%s\":%" PRIu64, loss != 0 ? "," : "", hf_export_loss_name(loss), e->losses[loss].n);
-    hf_buf_put_u8(out, '}');
+        HF_JSON_ADD(losses, JSON(hf_export_loss_name(loss), e->losses[loss].n));
+    HF_JSON_ADD(result, JSON("keys", e->keys), JSON("libraries", e->libraries), JSON("losses", losses));
 }

@@ -3,7 +3,6 @@
 #include "data/offline.h"
 
 #include "base/drill.h"
-#include "base/json.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "command/configure.h"
@@ -17,6 +16,7 @@
 #include "records/owner.h"
 #include "script/script.h"
 #include "store/pages.h"
+#include "tool/json.h"
 #include "tool/options.h"
 #include "transaction/ops.h"
 #include "uv/uv_env.h"
@@ -143,71 +143,45 @@ static uint64_t sql_bytes(const struct content *c)
     return c->other.sql_pages * HF_PAGE_SIZE;
 }
 
-static void print_content_json(const struct content *c, struct hf_buf *out)
+static json_t *content_json(const struct content *c)
 {
     const struct hf_store_info *state = &c->state;
+    json_t *json = HF_JSON_OBJECT(JSON("applied_index", state->meta.applied_index),
+                                  JSON("applied_term", state->meta.applied_term), JSON("keys", state->meta.keys),
+                                  JSON("topic_rows", state->broker_rows), JSON("level", state->level),
+                                  JSON("bytes", state->file_bytes), JSON("unapplied_writes", c->unapplied_writes));
 
-    hf_buf_printf(out, ",\"state\":{\"applied_index\":%" PRIu64 ",\"applied_term\":%" PRIu64, state->meta.applied_index,
-                  state->meta.applied_term);
-    hf_buf_printf(out, ",\"keys\":%" PRIu64 ",\"topic_rows\":%" PRIu64, state->meta.keys, state->broker_rows);
-    hf_buf_printf(out, ",\"level\":%u,\"bytes\":%" PRIu64 ",\"unapplied_writes\":%" PRIu64, state->level,
-                  state->file_bytes, c->unapplied_writes);
     /* Install scripts regard a state as empty only if the object ends here. */
     if (c->other.sql_pages != 0 || c->other.scripts != 0 || c->other.users != 0)
-        hf_buf_printf(out, ",\"sql_bytes\":%" PRIu64 ",\"scripts\":%u,\"users\":%u", sql_bytes(c), c->other.scripts,
-                      c->other.users);
-    if (c->other.named_databases != 0)
-        hf_buf_printf(out, ",\"named_sql_databases\":%" PRIu64, c->other.named_databases);
-    if (c->other.tenants != 0)
-        hf_buf_printf(out, ",\"tenants\":%u", c->other.tenants);
-    hf_buf_put_u8(out, '}');
+        HF_JSON_ADD(json, JSON("sql_bytes", sql_bytes(c)), JSON("scripts", c->other.scripts),
+                    JSON("users", c->other.users));
+    return HF_JSON_ADD(json, JSON_IF(c->other.named_databases != 0, "named_sql_databases", c->other.named_databases),
+                       JSON_IF(c->other.tenants != 0, "tenants", c->other.tenants));
 }
 
 static void print_summary_json(const struct hf_offline_summary *s, const char *problem, const struct content *content,
                                const struct hf_segments_summary *records, const char *state_problem)
 {
-    struct hf_buf out = {0};
+    json_t *members = json_array(), *segments = NULL;
 
-    hf_buf_printf(&out, "{\"node_id\":%" PRIu64, s->node_id);
-    hf_json_member(&out, "name", s->name, HF_JSON_TOOL);
-    hf_json_member(&out, "cluster_id", s->cluster_id, HF_JSON_TOOL);
-    hf_json_member(&out, "incarnation", s->incarnation, HF_JSON_TOOL);
-    hf_buf_printf(&out,
-                  ",\"formed\":%s,\"joining\":%s,\"removed\":%s,\"term\":%" PRIu64 ",\"vote\":%" PRIu64
-                  ",\"first_index\":%" PRIu64 ",\"last_index\":%" PRIu64 ",\"last_term\":%" PRIu64
-                  ",\"torn_tail\":%s,\"generation\":%" PRIu64 ",\"marker_index\":%" PRIu64
-                  ",\"configuration_index\":%" PRIu64,
-                  s->is_formed ? "true" : "false", s->is_joining ? "true" : "false", s->is_removed ? "true" : "false",
-                  s->term, s->vote, s->first_index, s->last_index, s->last_term, s->torn_tail ? "true" : "false",
-                  s->generation, s->marker_index, s->configuration_index);
-    hf_buf_printf(&out, ",\"idle\":%s,\"shard\":%" PRIu32, s->is_idle ? "true" : "false", s->shard);
-    hf_json_member(&out, "state_path", s->state_path, HF_JSON_TOOL);
-    hf_buf_printf(&out, ",\"conflict\":%s,\"writes_stopped\":%s", s->has_conflict ? "true" : "false",
-                  s->is_write_stopped ? "true" : "false");
-    hf_json_member(&out, "applied", content ? content->applied : "", HF_JSON_TOOL);
-    if (content)
-        print_content_json(content, &out);
+    for (const struct hf_offline_member *m = s->members; m < s->members + s->n_members; m++)
+        json_array_append_new(members, HF_JSON_OBJECT(JSON("id", m->id), JSON("name", m->name),
+                                                      JSON("address", m->address), JSON("role", role_word(m->role))));
     if (records->n_segments + records->n_remote != 0)
-        hf_buf_printf(&out,
-                      ",\"records\":{\"segments\":%" PRIu64 ",\"blocks\":%" PRIu64 ",\"bytes\":%" PRIu64
-                      ",\"remote_segments\":%" PRIu64 ",\"damaged_blocks\":%" PRIu64 "}",
-                      records->n_segments, records->n_blocks, records->bytes, records->n_remote, records->n_bad);
-    hf_buf_printf(&out, ",\"members\":[");
-    for (uint32_t i = 0; i < s->n_members; i++) {
-        const struct hf_offline_member *m = &s->members[i];
-
-        hf_buf_printf(&out, "%s{\"id\":%" PRIu64, i ? "," : "", m->id);
-        hf_json_member(&out, "name", m->name, HF_JSON_TOOL);
-        hf_json_member(&out, "address", m->address, HF_JSON_TOOL);
-        hf_json_member(&out, "role", role_word(m->role), HF_JSON_TOOL);
-        hf_buf_put_u8(&out, '}');
-    }
-    hf_buf_put_u8(&out, ']');
-    hf_json_member(&out, "problem", problem, HF_JSON_TOOL);
-    hf_json_member(&out, "state_problem", state_problem, HF_JSON_TOOL);
-    hf_buf_printf(&out, "}\n");
-    fwrite(out.data, 1, out.len, stdout);
-    hf_buf_free(&out);
+        segments = HF_JSON_OBJECT(JSON("segments", records->n_segments), JSON("blocks", records->n_blocks),
+                                  JSON("bytes", records->bytes), JSON("remote_segments", records->n_remote),
+                                  JSON("damaged_blocks", records->n_bad));
+    hf_json_print(HF_JSON_OBJECT(
+        JSON("node_id", s->node_id), JSON("name", s->name), JSON("cluster_id", s->cluster_id),
+        JSON("incarnation", s->incarnation), JSON_FLAG("formed", s->is_formed), JSON_FLAG("joining", s->is_joining),
+        JSON_FLAG("removed", s->is_removed), JSON("term", s->term), JSON("vote", s->vote),
+        JSON("first_index", s->first_index), JSON("last_index", s->last_index), JSON("last_term", s->last_term),
+        JSON_FLAG("torn_tail", s->torn_tail), JSON("generation", s->generation), JSON("marker_index", s->marker_index),
+        JSON("configuration_index", s->configuration_index), JSON_FLAG("idle", s->is_idle), JSON("shard", s->shard),
+        JSON("state_path", s->state_path), JSON_FLAG("conflict", s->has_conflict),
+        JSON_FLAG("writes_stopped", s->is_write_stopped), JSON("applied", content ? content->applied : ""),
+        JSON_IF(content, "state", content_json(content)), JSON("records", segments), JSON("members", members),
+        JSON("problem", problem), JSON("state_problem", state_problem)));
 }
 
 /* ---- inspect ---------------------------------------------------------------------------------------------- */

@@ -1,10 +1,10 @@
 /* list.c: `holdfast archive list`, which prints the catalogs of an archive. */
 #include "replay/subcommands.h"
 
-#include "base/json.h"
 #include "base/util.h"
 #include "datadir/offline.h"
 #include "replay/moment.h"
+#include "tool/json.h"
 #include "tool/times.h"
 
 #include <inttypes.h>
@@ -202,104 +202,70 @@ static void print_text(struct hf_source *source, int *code)
 
 /* ---- JSON ---------------------------------------------------------------------------------------------- */
 
-static void put_time(struct hf_buf *out, const char *name, int64_t ms)
+static json_t *time_json(int64_t ms)
 {
     char text[HF_TIME_SIZE];
 
-    hf_json_member(out, name, hf_time_format(ms, text), HF_JSON_TOOL);
+    return hf_json_text(hf_time_format(ms, text));
 }
 
-static void put_problems(struct hf_buf *out, const struct hf_archive_catalog *c, bool wants_gaps)
+static json_t *catalog_json(const struct hf_archive_catalog *c)
 {
-    hf_buf_printf(out, "],\"%s\":[", wants_gaps ? "gaps" : "errors");
-    for (size_t i = 0, n = 0; i < c->n_problems; i++) {
-        if ((c->problems[i].rc == 0) != wants_gaps)
-            continue;
-        if (n++ > 0)
-            hf_buf_put_u8(out, ',');
-        hf_json_string(out, hf_slice_str(c->problems[i].text), HF_JSON_TOOL);
-    }
-}
-
-static void put_catalog(struct hf_buf *out, const struct hf_archive_catalog *c)
-{
+    json_t *ranges = json_array(), *bases = json_array(), *gaps = json_array(), *errors = json_array();
     char digest[33];
 
-    hf_buf_printf(out,
-                  "{\"history\":\"%s\",\"encrypted\":%s,\"objects\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"ranges\":[",
-                  c->archive.history, c->is_encrypted ? "true" : "false", c->n_objects, c->bytes);
-    for (size_t i = 0; i < c->n_ranges; i++) {
-        hf_buf_printf(out, "%s{\"first_index\":%" PRIu64 ",\"last_index\":%" PRIu64, i > 0 ? "," : "",
-                      c->ranges[i].first_index, c->ranges[i].last_index);
-        put_time(out, "first_time", c->ranges[i].first_ms);
-        put_time(out, "last_time", c->ranges[i].last_ms);
-        hf_buf_put_u8(out, '}');
-    }
-    hf_buf_printf(out, "],\"bases\":[");
+    for (size_t i = 0; i < c->n_ranges; i++)
+        json_array_append_new(ranges, HF_JSON_OBJECT(JSON("first_index", c->ranges[i].first_index),
+                                                     JSON("last_index", c->ranges[i].last_index),
+                                                     JSON("first_time", time_json(c->ranges[i].first_ms)),
+                                                     JSON("last_time", time_json(c->ranges[i].last_ms))));
     for (size_t i = 0; i < c->n_bases; i++) {
         hf_format_hex(digest, c->bases[i].digest, sizeof c->bases[i].digest);
-        hf_buf_printf(out, "%s{\"index\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"digest\":\"%s\"", i > 0 ? "," : "",
-                      c->bases[i].index, c->bases[i].stored_bytes, digest);
-        put_time(out, "time", c->bases[i].time_ms);
-        hf_buf_put_u8(out, '}');
+        json_array_append_new(bases,
+                              HF_JSON_OBJECT(JSON("index", c->bases[i].index), JSON("bytes", c->bases[i].stored_bytes),
+                                             JSON("digest", digest), JSON("time", time_json(c->bases[i].time_ms))));
     }
-    put_problems(out, c, true);
-    put_problems(out, c, false);
-    hf_buf_put_u8(out, ']');
+    for (size_t i = 0; i < c->n_problems; i++)
+        json_array_append_new(c->problems[i].rc == 0 ? gaps : errors, hf_json_text(c->problems[i].text));
+    return HF_JSON_OBJECT(JSON("history", c->archive.history), JSON_FLAG("encrypted", c->is_encrypted),
+                          JSON("objects", c->n_objects), JSON("bytes", c->bytes), JSON("ranges", ranges),
+                          JSON("bases", bases), JSON("gaps", gaps), JSON("errors", errors));
 }
 
-static void put_place(struct hf_buf *out, const struct hf_archive_shard *p)
+static void add_place(json_t *json, const struct hf_archive_shard *p)
 {
-    hf_buf_printf(out, ",\"shard\":%" PRIu64 ",\"generation\":%" PRIu64 ",\"cluster\":\"%s\"", p->shard, p->generation,
-                  p->cluster);
-    if (*p->parent)
-        hf_buf_printf(out, ",\"parent\":\"%s\",\"fork_index\":%" PRIu64, p->parent, p->fork_index);
-    if (p->whole_index != 0)
-        hf_buf_printf(out, ",\"whole_index\":%" PRIu64, p->whole_index);
+    HF_JSON_ADD(json, JSON("shard", p->shard), JSON("generation", p->generation), JSON("cluster", p->cluster),
+                JSON_IF(*p->parent, "parent", p->parent), JSON_IF(*p->parent, "fork_index", p->fork_index),
+                JSON_IF(p->whole_index != 0, "whole_index", p->whole_index));
 }
 
-static void put_points(struct hf_buf *out, const struct points *p)
+static json_t *points_json(const struct points *p)
 {
-    hf_buf_printf(out, ",\"points\":{\"count\":%zu", p->n);
-    if (p->n != 0) {
-        put_time(out, "first_time", p->first_ms);
-        put_time(out, "last_time", p->last_ms);
-    }
-    if (p->restorable_ms != 0)
-        put_time(out, "restorable_time", p->restorable_ms);
-    hf_buf_put_u8(out, '}');
+    return HF_JSON_OBJECT(JSON("count", p->n), JSON_IF(p->n != 0, "first_time", time_json(p->first_ms)),
+                          JSON_IF(p->n != 0, "last_time", time_json(p->last_ms)),
+                          JSON_IF(p->restorable_ms != 0, "restorable_time", time_json(p->restorable_ms)));
 }
 
 static void print_json(struct hf_source *source, int *code)
 {
-    struct hf_buf out = {0};
+    json_t *histories = json_array(), *json;
     struct points points;
 
-    hf_buf_put_u8(&out, '{');
-    hf_json_member(&out, "archive", source->url, HF_JSON_TOOL);
-    hf_buf_printf(&out, ",\"histories\":[");
-    for (size_t i = 0, n = 0; i < source->n_catalogs; i++) {
+    for (size_t i = 0; i < source->n_catalogs; i++) {
         const struct hf_history *h = history_at(source, i);
 
         if (!hf_source_shows(source, h->catalog))
             continue;
-        if (n++ > 0)
-            hf_buf_put_u8(&out, ',');
-        put_catalog(&out, h->catalog);
-        hf_json_member(&out, "state", activity_of(source, h), HF_JSON_TOOL);
-        if (h->catalog->has_head)
-            put_time(&out, "written_time", h->catalog->head.complete_ms);
-        if (ancestor_of(source, h))
-            hf_json_member(&out, "descends_from", ancestor_of(source, h), HF_JSON_TOOL);
+        json = HF_JSON_ADD(catalog_json(h->catalog), JSON("state", activity_of(source, h)),
+                           JSON_IF(h->catalog->has_head, "written_time", time_json(h->catalog->head.complete_ms)),
+                           JSON_IF(ancestor_of(source, h), "descends_from", ancestor_of(source, h)));
         if (h->is_sharded)
-            put_place(&out, &h->place);
+            add_place(json, &h->place);
         if (read_points(source, h, &points, code))
-            put_points(&out, &points);
-        hf_buf_put_u8(&out, '}');
+            HF_JSON_ADD(json, JSON("points", points_json(&points)));
+        json_array_append_new(histories, json);
     }
-    hf_buf_printf(&out, "]}\n");
-    fwrite(out.data, 1, out.len, stdout);
-    hf_buf_free(&out);
+    hf_json_print(HF_JSON_OBJECT(JSON("archive", source->url), JSON("histories", histories)));
 }
 
 int hf_archive_list_command(struct hf_tool *tool, int argc, char **argv)

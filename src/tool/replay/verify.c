@@ -2,10 +2,10 @@
  * parts of the log that no replay has covered are then read, so that every damaged object is named. */
 #include "replay/subcommands.h"
 
-#include "base/json.h"
 #include "base/mem.h"
 #include "replay/moment.h"
 #include "replay/replay.h"
+#include "tool/json.h"
 #include "tool/times.h"
 
 #include <inttypes.h>
@@ -245,7 +245,8 @@ static void read_points(struct drill *d)
 
 /* ---- a history -------------------------------------------------------------------------------------------- */
 
-static void put_result(const struct drill *d, struct hf_buf *out)
+/* Adds the result to the array `histories`, or prints it if that is NULL. */
+static void report_result(const struct drill *d, json_t *histories)
 {
     const struct hf_archive_catalog *c = d->catalog;
     char time[HF_TIME_SIZE] = "";
@@ -255,32 +256,26 @@ static void put_result(const struct drill *d, struct hf_buf *out)
         n_gaps += c->problems[i].rc == 0;
     if (c->n_ranges > 0)
         hf_time_format(c->ranges[c->n_ranges - 1].last_ms, time);
-    if (!d->is_json) {
+    if (histories) {
+        json_t *errors = json_array();
+
+        for (const char *text = NULL; (text = next_text(&d->errors, text)) != NULL;)
+            json_array_append_new(errors, hf_json_text(text));
+        json_array_append_new(
+            histories,
+            HF_JSON_OBJECT(JSON_FLAG("ok", d->n_errors == 0), JSON("history", c->archive.history),
+                           JSON("last_time", time), JSON_IF(d->history->is_sharded, "shard", d->history->place.shard),
+                           JSON_IF(has_points(d), "points", d->n_points), JSON("bases", d->n_bases),
+                           JSON("entries", d->n_entries), JSON("gaps", n_gaps), JSON("errors", errors)));
+    } else if (!d->options->is_quiet || d->n_errors != 0) {
         if (d->history->is_sharded)
-            hf_buf_printf(out, "shard %" PRIu64 ", ", d->history->place.shard);
-        hf_buf_printf(out, "history %s: %s; bases %" PRIu64 ", entries %" PRIu64 ", gaps %" PRIu64 ", errors %" PRIu64,
-                      c->archive.history, d->n_errors == 0 ? "ok" : "FAILED", d->n_bases, d->n_entries, n_gaps,
-                      d->n_errors);
+            printf("shard %" PRIu64 ", ", d->history->place.shard);
+        printf("history %s: %s; bases %" PRIu64 ", entries %" PRIu64 ", gaps %" PRIu64 ", errors %" PRIu64,
+               c->archive.history, d->n_errors == 0 ? "ok" : "FAILED", d->n_bases, d->n_entries, n_gaps, d->n_errors);
         if (has_points(d))
-            hf_buf_printf(out, ", restore points %" PRIu64, d->n_points);
-        hf_buf_printf(out, "%s%s\n", *time ? "; it ends at " : "", time);
-        return;
+            printf(", restore points %" PRIu64, d->n_points);
+        printf("%s%s\n", *time ? "; it ends at " : "", time);
     }
-    hf_buf_printf(out, "%s{\"ok\":%s", out->len != 0 ? "," : "", d->n_errors == 0 ? "true" : "false");
-    hf_json_member(out, "history", c->archive.history, HF_JSON_TOOL);
-    hf_json_member(out, "last_time", time, HF_JSON_TOOL);
-    if (d->history->is_sharded)
-        hf_buf_printf(out, ",\"shard\":%" PRIu64, d->history->place.shard);
-    if (has_points(d))
-        hf_buf_printf(out, ",\"points\":%" PRIu64, d->n_points);
-    hf_buf_printf(out, ",\"bases\":%" PRIu64 ",\"entries\":%" PRIu64 ",\"gaps\":%" PRIu64 ",\"errors\":[", d->n_bases,
-                  d->n_entries, n_gaps);
-    for (const char *text = NULL; (text = next_text(&d->errors, text)) != NULL;) {
-        if (text != (const char *)d->errors.data)
-            hf_buf_put_u8(out, ',');
-        hf_json_string(out, hf_slice_str(text), HF_JSON_TOOL);
-    }
-    hf_buf_printf(out, "]}");
 }
 
 static void verify_history(struct drill *d)
@@ -311,7 +306,7 @@ static void verify_history(struct drill *d)
 
 static int verify_source(struct hf_source *source, const struct hf_replay_options *options, bool is_json)
 {
-    struct hf_buf out = {0};
+    json_t *histories = is_json ? json_array() : NULL;
     bool is_good = true, is_aborted = false;
 
     for (size_t i = 0; i < source->n_catalogs && !is_aborted; i++) {
@@ -328,18 +323,14 @@ static int verify_source(struct hf_source *source, const struct hf_replay_option
         d.extents = (struct hf_replay_drill){.data = &d, .on_damage = on_damage};
         verify_history(&d);
         hf_archive_extents_free(&d.extents.verified);
-        put_result(&d, &out);
-        if (!is_json && (!options->is_quiet || d.n_errors != 0))
-            fwrite(out.data, 1, out.len, stdout);
-        out.len = is_json ? out.len : 0;
+        report_result(&d, histories);
         is_good = is_good && d.n_errors == 0;
         is_aborted = d.is_aborted;
         hf_free(d.ends);
         hf_buf_free(&d.errors);
     }
     if (is_json)
-        printf("{\"ok\":%s,\"histories\":[%.*s]}\n", is_good ? "true" : "false", (int)out.len, (const char *)out.data);
-    hf_buf_free(&out);
+        hf_json_print(HF_JSON_OBJECT(JSON_FLAG("ok", is_good), JSON("histories", histories)));
     return is_good ? HF_TOOL_OK : HF_TOOL_FAILED;
 }
 
