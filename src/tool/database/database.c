@@ -8,8 +8,10 @@
 #include "database/triggers.h"
 #include "import/copy.h"
 #include "store/pages.h"
+#include "tool/json.h"
 #include "tool/shards.h"
 #include "tool/sql_database.h"
+#include "tool/table.h"
 #include "tool/tenants.h"
 
 #include <inttypes.h>
@@ -76,57 +78,29 @@ static bool needs_stored_state(const struct call *c)
 
 struct listing {
     const char *pattern;
-    struct hf_buf rows; /* each as the name, the size, the limit and the options */
-    size_t width;
+    bool is_json;
+    struct hf_buf rows;           /* of the table, or the elements of the JSON array */
     const struct hf_slots *slots; /* of the stored state */
 };
 
-static void add_row(void *data, const struct hf_tool_sql_database *database)
+static void add_row(void *data, const struct hf_tool_sql_database *d)
 {
     struct listing *l = data;
+    const char *commands = d->options & HF_PAGES_DISCARDS_COMMANDS ? "discard" : "refuse";
+    bool has_commands = d->options & HF_PAGES_COMMANDS, is_recursive = d->options & HF_PAGES_RECURSIVE_TRIGGERS;
+    struct hf_slice limit = d->max_bytes != 0 ? NUMBER(d->max_bytes) : W("-");
 
-    hf_buf_put_slice(&l->rows, W(database->name));
-    hf_buf_put_u64(&l->rows, database->bytes);
-    hf_buf_put_u64(&l->rows, database->max_bytes);
-    hf_buf_put_u32(&l->rows, database->options);
-    if (strlen(database->name) > l->width)
-        l->width = strlen(database->name);
-}
-
-static void print_options(unsigned options, bool is_json)
-{
-    if (options & HF_PAGES_COMMANDS)
-        printf(is_json ? ",\"commands\":\"%s\"" : "  commands=%s",
-               options & HF_PAGES_DISCARDS_COMMANDS ? "discard" : "refuse");
-    if (options & HF_PAGES_RECURSIVE_TRIGGERS)
-        printf(is_json ? ",\"recursive-triggers\":\"on\"" : "  recursive-triggers=on");
-}
-
-/* A name needs no escapes. */
-static void print_listing(const struct listing *l, bool is_json)
-{
-    struct hf_reader in = hf_reader(hf_buf_slice(&l->rows));
-
-    if (is_json)
-        printf("[");
-    else
-        printf("%-*s  %12s  %12s\n", (int)l->width, "NAME", "BYTES", "MAX-BYTES");
-    while (hf_reader_left(&in) != 0) {
-        struct hf_slice name = hf_read_slice(&in);
-        uint64_t bytes = hf_read_u64(&in), max_bytes = hf_read_u64(&in);
-        struct hf_slice limit = max_bytes != 0 ? NUMBER(max_bytes) : W(is_json ? "null" : "-");
-
-        if (is_json)
-            printf("{\"name\":\"%.*s\",\"bytes\":%" PRIu64 ",\"max-bytes\":%.*s", (int)name.len, name.ptr, bytes,
-                   (int)limit.len, limit.ptr);
-        else
-            printf("%-*.*s  %12" PRIu64 "  %12.*s", (int)l->width, (int)name.len, name.ptr, bytes, (int)limit.len,
-                   limit.ptr);
-        print_options(hf_read_u32(&in), is_json);
-        fputs(!is_json ? "\n" : hf_reader_left(&in) != 0 ? "}," : "}", stdout);
+    if (l->is_json) {
+        hf_buf_put(&l->rows, ",", l->rows.len != 0);
+        hf_json_put(&l->rows, HF_JSON_OBJECT(JSON("name", d->name), JSON("bytes", d->bytes),
+                                             JSON_OR_NULL(d->max_bytes != 0, "max-bytes", d->max_bytes),
+                                             JSON_IF(has_commands, "commands", commands),
+                                             JSON_IF(is_recursive, "recursive-triggers", "on")));
+    } else {
+        hf_buf_printf(&l->rows, "%s\t%" PRIu64 "\t%.*s%s%s%s\n", d->name, d->bytes, (int)limit.len, limit.ptr,
+                      has_commands ? "\tcommands=" : "", has_commands ? commands : "",
+                      is_recursive ? "\trecursive-triggers=on" : "");
     }
-    if (is_json)
-        printf("]\n");
 }
 
 static bool add_stored(void *data, struct hf_slice name, const struct hf_pages_info *info)
@@ -163,16 +137,19 @@ static int list_stored(const struct call *c, struct listing *l)
 
 static int run_list(struct call *c)
 {
-    struct listing l = {.pattern = c->operands[1] ? c->operands[1] : "*", .width = strlen("NAME")};
+    struct listing l = {.pattern = c->operands[1] ? c->operands[1] : "*", .is_json = c->tool->style == HF_TOOL_JSON};
     int code;
 
     if (c->operands[2] && hf_tool_refuses_tenant(c->tool, "the databases of a file"))
         return HF_TOOL_USAGE;
     if (!c->operands[2] && needs_stored_state(c))
         return hf_tool_fail(HF_TOOL_USAGE, "these options need a backup or an archive after the pattern");
+    hf_buf_printf(&l.rows, "%s", l.is_json ? "" : "NAME\t>       BYTES\t>   MAX-BYTES\n");
     code = c->operands[2] ? list_stored(c, &l) : hf_tool_list_sql_databases(c->tool, l.pattern, add_row, &l);
-    if (code == HF_TOOL_OK)
-        print_listing(&l, c->tool->style == HF_TOOL_JSON);
+    if (code == HF_TOOL_OK && l.is_json)
+        printf("[%.*s]\n", (int)l.rows.len, (const char *)l.rows.data);
+    else if (code == HF_TOOL_OK)
+        hf_table_print(&l.rows);
     else if (*c->tool->client.why)
         hf_tool_error("%s", c->tool->client.why);
     hf_buf_free(&l.rows);

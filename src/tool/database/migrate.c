@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "database/migration.h"
 #include "pipeline/pipeline.h"
+#include "tool/json.h"
 #include "tool/lost_triggers.h"
 #include "tool/sql_database.h"
 #include "tool/tenants.h"
@@ -273,12 +274,6 @@ static void migrate_database(struct job *j)
 
 /* ---- reports, under the lock ----------------------------------------------------------------------------- */
 
-static void open_element(struct hf_buf *out, const struct job *j)
-{
-    hf_buf_printf(out, "%s{", out->len != 0 ? "," : "");
-    hf_json_member(out, "database", j->database, HF_JSON_TOOL);
-}
-
 static void clear_progress(const struct run *run)
 {
     if (run->progress.is_terminal && !run->progress.is_quiet)
@@ -287,7 +282,7 @@ static void clear_progress(const struct run *run)
 
 static void report_failure(struct run *run, const struct job *j)
 {
-    struct hf_buf text = {0}, *json = &run->failures;
+    struct hf_buf text = {0};
 
     if (j->current) {
         hf_tool_put_printable(&text, W(j->current->name));
@@ -302,14 +297,11 @@ static void report_failure(struct run *run, const struct job *j)
     hf_buf_free(&text);
     if (!run->is_json)
         return;
-    open_element(json, j);
-    if (j->current)
-        hf_json_member(json, "migration", j->current->name, HF_JSON_TOOL);
-    if (j->line != 0)
-        hf_buf_printf(json, ",\"line\":%" PRIu32, j->line);
-    hf_buf_printf(json, ",\"unknown\":%s,\"error\":", j->result == UNKNOWN ? "true" : "false");
-    hf_json_string(json, hf_buf_slice(&j->error), HF_JSON_TOOL);
-    hf_buf_put_u8(json, '}');
+    hf_buf_put(&run->failures, ",", run->failures.len != 0);
+    hf_json_put(&run->failures,
+                HF_JSON_OBJECT(JSON("database", j->database), JSON_IF(j->current, "migration", j->current->name),
+                               JSON_IF(j->line != 0, "line", j->line), JSON_FLAG("unknown", j->result == UNKNOWN),
+                               JSON("error", hf_buf_slice(&j->error))));
 }
 
 static void report_pending(struct run *run, const struct job *j)
@@ -327,7 +319,8 @@ static void report_pending(struct run *run, const struct job *j)
             hf_tool_put_printable(&list, W(run->migrations.at[i].name));
     }
     if (run->is_json) {
-        open_element(&run->pending, j);
+        hf_buf_printf(&run->pending, "%s{", run->pending.len != 0 ? "," : "");
+        hf_json_member(&run->pending, "database", j->database, HF_JSON_TOOL);
         hf_buf_printf(&run->pending, ",\"migrations\":[%.*s]}", (int)list.len, (const char *)list.data);
     } else {
         printf("%s: %.*s\n", j->database, (int)list.len, (const char *)list.data);

@@ -1,7 +1,6 @@
 /* check.c: `holdfast import --check`, which reports before a move what will not work. See compare.h. */
 #include "follow/compare.h"
 
-#include "base/json.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/command.h"
@@ -9,6 +8,7 @@
 #include "follow/side.h"
 #include "local/local.h"
 #include "tool/info.h"
+#include "tool/json.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -357,36 +357,31 @@ static const char *plural(uint64_t n)
 
 static int print_report(struct check *c, bool is_json)
 {
-    struct hf_buf out = {0};
+    json_t *findings = is_json ? json_array() : NULL;
     size_t errors = 0;
 
     if (c->n != 0)
         qsort(c->findings, c->n, sizeof *c->findings, compare_findings);
-    hf_buf_printf(&out, "%s", is_json ? "{\"findings\":[" : "");
     for (size_t i = 0; i < c->n; i++) {
         const struct finding *f = &c->findings[i];
         const char *level = f->level == ERROR ? "error" : "warning";
 
         errors += f->level == ERROR;
         if (is_json) {
-            hf_buf_printf(&out, "%s{\"level\":\"%s\"", i ? "," : "", level);
-            hf_json_member(&out, "subject", f->subject, HF_JSON_TOOL);
-            hf_json_member(&out, "text", f->text, HF_JSON_TOOL);
-            hf_buf_printf(&out, ",\"count\":%" PRIu64 "}", f->count);
+            json_array_append_new(findings, HF_JSON_OBJECT(JSON("level", level), JSON("subject", f->subject),
+                                                           JSON("text", f->text), JSON("count", f->count)));
             continue;
         }
-        hf_buf_printf(&out, "%s: %s", level, f->subject);
+        printf("%s: %s", level, f->subject);
         if (f->unit)
-            hf_buf_printf(&out, " (%" PRIu64 " %s%s)", f->count, f->unit, plural(f->count));
-        hf_buf_printf(&out, ": %s\n", f->text);
+            printf(" (%" PRIu64 " %s%s)", f->count, f->unit, plural(f->count));
+        printf(": %s\n", f->text);
     }
     if (is_json)
-        hf_buf_printf(&out, "],\"errors\":%zu,\"warnings\":%zu}\n", errors, c->n - errors);
+        hf_json_print(
+            HF_JSON_OBJECT(JSON("findings", findings), JSON("errors", errors), JSON("warnings", c->n - errors)));
     else
-        hf_buf_printf(&out, "%zu error%s, %zu warning%s\n", errors, plural(errors), c->n - errors,
-                      plural(c->n - errors));
-    fwrite(out.data, 1, out.len, stdout);
-    hf_buf_free(&out);
+        printf("%zu error%s, %zu warning%s\n", errors, plural(errors), c->n - errors, plural(c->n - errors));
     return errors == 0 ? HF_TOOL_OK : HF_TOOL_FAILED;
 }
 

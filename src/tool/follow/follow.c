@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "follow/apply_link.h"
 #include "local/local.h"
+#include "tool/json.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -98,11 +99,10 @@ static void print_json(const struct progress *p)
 {
     static const char *const stages[] = {"connecting", "receiving", "loading", "following"};
 
-    printf("{\"stage\":\"%s\",\"received_bytes\":%" PRIu64 ",\"snapshot_bytes\":%" PRIu64 ",\"loaded_bytes\":%" PRIu64
-           ",\"keys\":%" PRIu64 ",\"commands\":%" PRIu64 ",\"lag_bytes\":%" PRIu64 "}\n",
-           stages[p->stage], p->received_bytes, p->snapshot_bytes, p->loaded_bytes, p->n_keys, p->n_commands,
-           p->lag_bytes);
-    fflush(stdout);
+    hf_json_print(HF_JSON_OBJECT(JSON("stage", stages[p->stage]), JSON("received_bytes", p->received_bytes),
+                                 JSON("snapshot_bytes", p->snapshot_bytes), JSON("loaded_bytes", p->loaded_bytes),
+                                 JSON("keys", p->n_keys), JSON("commands", p->n_commands),
+                                 JSON("lag_bytes", p->lag_bytes)));
 }
 
 static void show_progress(struct move *m)

@@ -5,10 +5,10 @@
  * cluster returns the same mismatch several times in a row, because a later write would have changed it there too. */
 #include "follow/compare.h"
 
-#include "base/json.h"
 #include "base/mem.h"
 #include "follow/side.h"
 #include "tool/info.h"
+#include "tool/json.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -42,7 +42,7 @@ struct verify {
     struct hf_tool_progress progress;
     uint64_t n_keys, n_libraries, counts[VERDICTS];
     bool is_json;
-    struct hf_buf json; /* the named keys */
+    json_t *named;
 };
 
 struct suspect {
@@ -94,15 +94,6 @@ static void describe(struct hf_buf *out, const char *mismatch, const struct summ
         hf_buf_printf(out, "the values differ");
 }
 
-static void put_json(struct verify *v, struct hf_slice name, const char *mismatch)
-{
-    hf_buf_printf(&v->json, "%s{\"%s\":", v->json.len ? "," : "", v->database == SIDE_LIBRARIES ? "library" : "key");
-    hf_json_string(&v->json, name, HF_JSON_TOOL);
-    if (v->database != SIDE_LIBRARIES)
-        hf_buf_printf(&v->json, ",\"database\":%" PRIu32, v->database);
-    hf_buf_printf(&v->json, ",\"kind\":\"%s\"}", mismatch);
-}
-
 static void report(struct verify *v, enum verdict verdict, struct hf_slice name, const char *mismatch,
                    const struct summary *theirs, const struct summary *ours)
 {
@@ -113,7 +104,11 @@ static void report(struct verify *v, enum verdict verdict, struct hf_slice name,
     if (verdict == CHANGING)
         mismatch = "changing";
     if (v->is_json) {
-        put_json(v, name, mismatch);
+        bool is_key = v->database != SIDE_LIBRARIES;
+
+        json_array_append_new(v->named,
+                              HF_JSON_OBJECT(JSON(is_key ? "key" : "library", name),
+                                             JSON_IF(is_key, "database", v->database), JSON("kind", mismatch)));
         return;
     }
     hf_buf_printf(&text, "%s", v->database == SIDE_LIBRARIES ? "library " : "");
@@ -325,10 +320,9 @@ static int print_result(const struct verify *v)
     uint64_t different = v->counts[DIFFERENT], changing = v->counts[CHANGING];
 
     if (v->is_json) {
-        printf("{\"keys\":%" PRIu64 ",\"function_libraries\":%" PRIu64 ",\"differences\":%" PRIu64
-               ",\"changing\":%" PRIu64 ",\"named\":[%.*s]}\n",
-               v->n_keys, v->n_libraries, different, changing, (int)v->json.len,
-               v->json.len ? (const char *)v->json.data : "");
+        hf_json_print(HF_JSON_OBJECT(JSON("keys", v->n_keys), JSON("function_libraries", v->n_libraries),
+                                     JSON("differences", different), JSON("changing", changing),
+                                     JSON("named", json_incref(v->named))));
     } else {
         printf("%" PRIu64 " key%s", v->n_keys, v->n_keys == 1 ? "" : "s");
         if (v->n_libraries != 0)
@@ -346,7 +340,7 @@ static int print_result(const struct verify *v)
 int follow_verify(struct hf_tool *tool, const struct hf_upstream *source, bool is_quiet)
 {
     struct hf_upstream_shards upstream = {0};
-    struct verify v = {.is_json = tool->style == HF_TOOL_JSON};
+    struct verify v = {.is_json = tool->style == HF_TOOL_JSON, .named = json_array()};
     char why[HF_WHY_BYTES];
     bool is_ok = hf_upstream_find_shards(source, &upstream, why, sizeof why)
                      ? side_open_cluster(&v.cluster, tool)
@@ -368,7 +362,7 @@ int follow_verify(struct hf_tool *tool, const struct hf_upstream *source, bool i
     }
     hf_tool_disconnect(&v.cluster.tool);
     hf_free(v.shards);
-    hf_buf_free(&v.json);
+    json_decref(v.named);
     hf_upstream_free_shards(&upstream);
     return code;
 }

@@ -1,7 +1,6 @@
 /* operand.c: see operand.h. */
 #include "import/operand.h"
 
-#include "base/json.h"
 #include "base/mem.h"
 #include "base/sql_token.h"
 #include "data/backup_set.h"
@@ -9,6 +8,7 @@
 #include "import/table.h"
 #include "inspect/sqlite_file.h"
 #include "replay/moment.h"
+#include "tool/json.h"
 
 #include <inttypes.h>
 #include <strings.h>
@@ -217,10 +217,8 @@ static void print_csv_result(const struct import *im, const struct csv_import *c
     struct hf_buf out = {0};
 
     if (im->tool->style == HF_TOOL_JSON) {
-        hf_buf_printf(&out, "{\"table\":");
-        hf_json_string(&out, W(c->table), HF_JSON_TOOL);
-        hf_buf_printf(&out, ",\"created\":%s,\"rows\":%" PRIu64 ",\"kept\":%" PRIu64 ",\"dry_run\":%s}\n",
-                      c->is_new ? "true" : "false", c->n_rows, c->n_kept, c->is_dry ? "true" : "false");
+        hf_json_print(HF_JSON_OBJECT(JSON("table", c->table), JSON_FLAG("created", c->is_new), JSON("rows", c->n_rows),
+                                     JSON("kept", c->n_kept), JSON_FLAG("dry_run", c->is_dry)));
     } else {
         if (c->is_dry && c->is_new) {
             hf_tool_put_printable(&out, hf_buf_slice(&c->definition));

@@ -187,18 +187,19 @@ static int send_create(const struct tenant_call *c)
 
 int tenant_create_empty(struct tenant_call *c)
 {
-    bool is_json = c->tool->style == HF_TOOL_JSON;
-    struct hf_buf out = {0};
     int code = tenant_choose_password(c);
+    json_t *json;
 
     if (code == HF_TOOL_OK)
         code = send_create(c);
     if (code != HF_TOOL_OK)
         return code;
-    hf_buf_printf(&out, is_json ? "{\"name\":\"%s\"" : "Created the tenant %s.\n", c->name);
-    tenant_put_login(c, &out);
-    printf("%.*s%s", (int)out.len, (const char *)out.data, is_json ? "}\n" : "");
-    hf_buf_free(&out);
+    json = c->tool->style == HF_TOOL_JSON ? HF_JSON_OBJECT(JSON("name", c->name)) : NULL;
+    if (!json)
+        printf("Created the tenant %s.\n", c->name);
+    tenant_report_login(c, json);
+    if (json)
+        hf_json_print(json);
     return HF_TOOL_OK;
 }
 

@@ -4,6 +4,7 @@
 #define HF_TENANTS_INTERNAL_H
 
 #include "import/tenant.h"
+#include "tool/json.h"
 #include "tool/tenants.h"
 
 #include <inttypes.h>
@@ -75,8 +76,8 @@ int tenant_choose_password(struct tenant_call *c);
 bool tenant_accepts_password(const struct tenant_call *c);
 /* Reports whether the caller cannot log in without c->password, or does so with the same one. */
 bool tenant_password_is_callers(const struct tenant_call *c);
-/* Appends the addresses and the login: lines, or members of a JSON object. Warns if a client needs no login. */
-void tenant_put_login(const struct tenant_call *c, struct hf_buf *out);
+/* Adds the addresses and the login to `json`, or prints them if it is NULL. */
+void tenant_report_login(const struct tenant_call *c, json_t *json);
 /* For a creation with an unknown outcome: reports a generated password, which would otherwise be lost. */
 void tenant_report_password(const struct tenant_call *c);
 /* Gets a setting of the connected node, or "" if it cannot be read. */

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "command/realm.h"
 #include "tool/shards.h"
+#include "tool/table.h"
 #include "tool/top.h"
 
 #include <stdlib.h>
@@ -19,7 +20,6 @@ struct line {
 
 struct listing {
     bool is_json;
-    int width; /* of the names */
     struct hf_buf lines, text;
     struct hf_tenant_loads *loads; /* NULL = unknown */
 };
@@ -52,7 +52,7 @@ static void put_size(struct hf_buf *out, bool is_known, uint64_t bytes)
 
     if (is_known)
         hf_tool_format_bytes(text, sizeof text, bytes);
-    hf_buf_printf(out, "  %9s", text);
+    hf_buf_printf(out, "\t%s", text);
 }
 
 static void put_unless_usual(struct hf_buf *out, const redisReply *map, const char *name, const char *usual)
@@ -60,7 +60,7 @@ static void put_unless_usual(struct hf_buf *out, const redisReply *map, const ch
     const char *text = hf_tool_text(map, name);
 
     if (*text && strcmp(text, usual) != 0) {
-        hf_buf_printf(out, "  %s=", name);
+        hf_buf_printf(out, "\t%s=", name);
         hf_tool_put_printable(out, W(text));
     }
 }
@@ -75,9 +75,9 @@ static void put_columns(struct hf_buf *out, const redisReply *map, const struct 
     }
     if (has_number(map, "keys"))
         snprintf(keys, sizeof keys, "%" PRIu64, hf_tool_uint(map, "keys"));
-    hf_buf_printf(out, "  %5" PRIu64 "  %6s  %10s", hf_tool_uint(map, "shard"), busy, requests);
+    hf_buf_printf(out, "\t%" PRIu64 "\t%s\t%s", hf_tool_uint(map, "shard"), busy, requests);
     put_size(out, load != NULL, load != NULL ? (uint64_t)load->bytes : 0);
-    hf_buf_printf(out, "  %10s", keys);
+    hf_buf_printf(out, "\t%s", keys);
     put_size(out, has_number(map, "bytes"), hf_tool_uint(map, "bytes"));
     put_size(out, hf_tool_uint(map, "max-bytes") != 0, hf_tool_uint(map, "max-bytes"));
     put_unless_usual(out, map, "eviction", "noeviction");
@@ -85,11 +85,11 @@ static void put_columns(struct hf_buf *out, const redisReply *map, const struct 
         uint64_t value = hf_tool_uint(map, tenant_limit_names[i]);
 
         if (value != (i < LIMIT_PARTITIONS ? 0 : HF_REALM_COUNT_DEFAULT))
-            hf_buf_printf(out, "  %s=%" PRIu64, tenant_limit_names[i], value);
+            hf_buf_printf(out, "\t%s=%" PRIu64, tenant_limit_names[i], value);
     }
     put_unless_usual(out, map, "state", "live");
     if (hf_tool_uint(map, "staged") != 0 && has_number(map, "staged-bytes"))
-        hf_buf_printf(out, "  staged-bytes=%" PRIu64, hf_tool_uint(map, "staged-bytes"));
+        hf_buf_printf(out, "\tstaged-bytes=%" PRIu64, hf_tool_uint(map, "staged-bytes"));
 }
 
 static void add_line(void *data, const char *name, const redisReply *map)
@@ -97,12 +97,11 @@ static void add_line(void *data, const char *name, const redisReply *map)
     struct listing *l = data;
     struct hf_tenant_load load = hf_tenant_loads_find(l->loads, name);
     struct line line = {.share = load.share, .bytes = hf_tool_uint(map, "bytes"), .start = l->text.len};
-    int len = snprintf(line.name, sizeof line.name, "%s", name);
 
+    snprintf(line.name, sizeof line.name, "%s", name);
     (l->is_json ? put_object : put_columns)(&l->text, map, l->loads != NULL ? &load : NULL);
     line.end = l->text.len;
     hf_buf_put(&l->lines, &line, sizeof line);
-    l->width = len > l->width ? len : l->width;
 }
 
 static int compare_lines(const void *left, const void *right)
@@ -120,14 +119,15 @@ static void print_listing(const struct listing *l)
 {
     struct line *lines = (void *)l->lines.data;
     size_t n = l->lines.len / sizeof *lines;
+    struct hf_buf table = {0};
 
     if (n != 0)
         qsort(lines, n, sizeof *lines, compare_lines);
     if (l->is_json)
         printf("[");
     else
-        printf("%-*s  %5s  %6s  %10s  %9s  %10s  %9s  %9s  %s\n", l->width, "NAME", "SHARD", "LOAD", "REQUESTS/S",
-               "BYTES/S", "KEYS", "SIZE", "MAX-BYTES", "OTHER");
+        hf_buf_printf(&table,
+                      "NAME\t>SHARD\t>  LOAD\t>REQUESTS/S\t>  BYTES/S\t>      KEYS\t>     SIZE\t>MAX-BYTES\tOTHER\n");
     for (size_t i = 0; i < n; i++) {
         const char *text = (const char *)l->text.data + lines[i].start;
         int len = (int)(lines[i].end - lines[i].start);
@@ -135,10 +135,12 @@ static void print_listing(const struct listing *l)
         if (l->is_json)
             printf("%s%.*s", i == 0 ? "" : ",", len, text);
         else
-            printf("%-*s%.*s\n", l->width, lines[i].name, len, text);
+            hf_buf_printf(&table, "%s%.*s\n", lines[i].name, len, text);
     }
     if (l->is_json)
         printf("]\n");
+    else
+        hf_table_print(&table);
 }
 
 static bool lacks_shard(struct hf_tool *tool)
@@ -155,7 +157,7 @@ static bool lacks_shard(struct hf_tool *tool)
 
 int tenant_list(struct tenant_call *c)
 {
-    struct listing l = {.is_json = c->tool->style == HF_TOOL_JSON, .width = (int)strlen("NAME")};
+    struct listing l = {.is_json = c->tool->style == HF_TOOL_JSON};
     bool is_brief;
     int code;
 

@@ -2,7 +2,6 @@
 #include "tenants/internal.h"
 
 #include "base/address.h"
-#include "base/json.h"
 #include "base/util.h"
 
 #include <ctype.h>
@@ -123,29 +122,25 @@ struct login {
     const char *protocol;
 };
 
-static void put_json(const struct tenant_call *c, const struct login *l, struct hf_buf *out)
+static void add_json(const struct tenant_call *c, const struct login *l, json_t *json)
 {
-    hf_json_member(out, "user", c->name, HF_JSON_TOOL);
-    hf_json_member(out, "password", c->password, HF_JSON_TOOL);
-    hf_buf_printf(out, ",\"redis\":{\"url\":");
-    hf_json_string(out, hf_buf_slice(&l->redis_url), HF_JSON_TOOL);
-    hf_json_member(out, "address", l->redis.address, HF_JSON_TOOL);
-    hf_buf_printf(out, "},\"kafka\":%s", *l->kafka.address ? "{" : "null");
-    if (*l->kafka.address) {
-        hf_json_member(out, "bootstrap_servers", l->kafka.address, HF_JSON_TOOL);
-        hf_buf_printf(out, ",\"security_protocol\":\"%s\",\"sasl_mechanism\":\"PLAIN\"}", l->protocol);
-    }
-    hf_buf_printf(out, ",\"sql\":%s", *l->sql.address ? "{\"url\":" : "null");
-    if (*l->sql.address) {
-        hf_json_string(out, hf_buf_slice(&l->sql_url), HF_JSON_TOOL);
-        hf_buf_printf(out, ",\"token\":");
-        hf_json_string(out, hf_buf_slice(&l->token), HF_JSON_TOOL);
-        hf_buf_printf(out, "}");
-    }
+    json_t *kafka = json_null(), *sql = json_null();
+
+    if (*l->kafka.address)
+        kafka = HF_JSON_OBJECT(JSON("bootstrap_servers", l->kafka.address), JSON("security_protocol", l->protocol),
+                               JSON("sasl_mechanism", "PLAIN"));
+    if (*l->sql.address)
+        sql = HF_JSON_OBJECT(JSON("url", hf_buf_slice(&l->sql_url)), JSON("token", hf_buf_slice(&l->token)));
+    HF_JSON_ADD(
+        json, JSON("user", c->name), JSON("password", c->password),
+        JSON("redis", HF_JSON_OBJECT(JSON("url", hf_buf_slice(&l->redis_url)), JSON("address", l->redis.address))),
+        JSON("kafka", kafka), JSON("sql", sql));
 }
 
-static void put_lines(const struct tenant_call *c, const struct login *l, struct hf_buf *out)
+static void print_lines(const struct tenant_call *c, const struct login *l)
 {
+    struct hf_buf text = {0}, *out = &text;
+
     hf_buf_printf(out, "  User      %s\n  Password  %s\n  Redis     ", c->name, c->password);
     hf_tool_put_printable(out, hf_buf_slice(&l->redis_url));
     hf_buf_printf(out, "\n  Kafka     ");
@@ -157,9 +152,11 @@ static void put_lines(const struct tenant_call *c, const struct login *l, struct
     if (*l->sql.address)
         hf_buf_printf(out, ", with the token %s:%s", c->name, c->password);
     hf_buf_printf(out, "\nEvery node accepts this login. The password cannot be shown again.\n");
+    fwrite(text.data, 1, text.len, stdout);
+    hf_buf_free(&text);
 }
 
-void tenant_put_login(const struct tenant_call *c, struct hf_buf *out)
+void tenant_report_login(const struct tenant_call *c, json_t *json)
 {
     struct hf_tool *tool = c->tool;
     const char *known = tool->link_server[0] == '/' ? HF_TOOL_SERVER_DEFAULT : tool->link_server;
@@ -176,7 +173,10 @@ void tenant_put_login(const struct tenant_call *c, struct hf_buf *out)
     hf_buf_printf(&l.sql_url, "%s://%s", l.sql.is_secure ? "https" : "http", l.sql.address);
     hf_buf_printf(&l.token, "%s:%s", c->name, c->password);
     l.protocol = l.kafka.is_secure ? "SASL_SSL" : "SASL_PLAINTEXT";
-    (tool->style == HF_TOOL_JSON ? put_json : put_lines)(c, &l, out);
+    if (json)
+        add_json(c, &l, json);
+    else
+        print_lines(c, &l);
     hf_buf_free(&l.redis_url);
     hf_buf_free(&l.sql_url);
     hf_buf_free(&l.token);

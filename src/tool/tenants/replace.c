@@ -173,28 +173,25 @@ static const char *plural(uint64_t n)
 static void print_result(const struct replacement *r)
 {
     const struct hf_import_tenant *t = &r->c->import;
-    bool is_json = r->c->tool->style == HF_TOOL_JSON;
-    struct hf_buf out = {0};
+    json_t *json = NULL;
     char size[32];
 
     hf_tool_format_bytes(size, sizeof size, t->sql_bytes);
     if (t->n_rows != 0)
         snprintf(size, sizeof size, "%" PRIu64 " row%s", t->n_rows, plural(t->n_rows));
-    if (is_json)
-        hf_buf_printf(&out,
-                      "{\"name\":\"%s\",\"keys\":%" PRIu64 ",\"function_libraries\":%" PRIu64 ",\"sql_bytes\":%" PRIu64
-                      ",\"rows\":%" PRIu64 ",\"topics\":%" PRIu64 ",\"records\":%" PRIu64 ",\"group_offsets\":%" PRIu64,
-                      t->name, t->n_keys, t->n_libraries, t->sql_bytes, t->n_rows, t->n_topics, t->n_records,
-                      t->n_offsets);
+    if (r->c->tool->style == HF_TOOL_JSON)
+        json =
+            HF_JSON_OBJECT(JSON("name", t->name), JSON("keys", t->n_keys), JSON("function_libraries", t->n_libraries),
+                           JSON("sql_bytes", t->sql_bytes), JSON("rows", t->n_rows), JSON("topics", t->n_topics),
+                           JSON("records", t->n_records), JSON("group_offsets", t->n_offsets));
     else
-        hf_buf_printf(
-            &out, "%s the tenant %s: %" PRIu64 " key%s, %s of tables, %" PRIu64 " record%s in %" PRIu64 " topic%s.\n",
-            r->verb, t->name, t->n_keys, plural(t->n_keys), size, t->n_records, plural(t->n_records), t->n_topics,
-            plural(t->n_topics));
+        printf("%s the tenant %s: %" PRIu64 " key%s, %s of tables, %" PRIu64 " record%s in %" PRIu64 " topic%s.\n",
+               r->verb, t->name, t->n_keys, plural(t->n_keys), size, t->n_records, plural(t->n_records), t->n_topics,
+               plural(t->n_topics));
     if (r->before.realm == 0)
-        tenant_put_login(r->c, &out);
-    printf("%.*s%s", (int)out.len, (const char *)out.data, is_json ? "}\n" : "");
-    hf_buf_free(&out);
+        tenant_report_login(r->c, json);
+    if (json)
+        hf_json_print(json);
 }
 
 static int replace(struct replacement *r)

@@ -1,7 +1,6 @@
 /* tenants.c: the command line of `holdfast tenant`, and its command `export`. */
 #include "tenants/internal.h"
 
-#include "base/json.h"
 #include "base/util.h"
 #include "data/backup_tenant.h"
 #include "store/store.h"
@@ -63,19 +62,14 @@ static void print_help(void)
 
 static void print_export(const struct tenant_call *c, const struct hf_backup_info *info, uint64_t file_bytes)
 {
-    struct hf_buf out = {0};
     char size[32];
 
     hf_tool_format_bytes(size, sizeof size, file_bytes);
-    if (c->tool->style == HF_TOOL_JSON) {
-        hf_buf_printf(&out, "{\"name\":\"%s\"", c->name);
-        hf_json_member(&out, "file", c->out, HF_JSON_TOOL);
-        hf_buf_printf(&out, ",\"index\":%" PRIu64 ",\"file_bytes\":%" PRIu64 "}\n", info->index, file_bytes);
-    } else {
-        hf_buf_printf(&out, "%s: the tenant %s at index %" PRIu64 ", %s\n", c->out, c->name, info->index, size);
-    }
-    fwrite(out.data, 1, out.len, stdout);
-    hf_buf_free(&out);
+    if (c->tool->style == HF_TOOL_JSON)
+        hf_json_print(HF_JSON_OBJECT(JSON("name", c->name), JSON("file", c->out), JSON("index", info->index),
+                                     JSON("file_bytes", file_bytes)));
+    else
+        printf("%s: the tenant %s at index %" PRIu64 ", %s\n", c->out, c->name, info->index, size);
 }
 
 static int run_export(struct tenant_call *c)
