@@ -1,6 +1,6 @@
 /* report.c: prints the results of `holdfast bench` as a table, JSON or CSV. See bench.h. */
-#include "base/json.h"
 #include "bench/bench.h"
+#include "tool/json.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -42,12 +42,6 @@ static void print(struct hf_buf *out)
     fwrite(out->data, 1, out->len, stdout);
     fflush(stdout);
     hf_buf_free(out);
-}
-
-static void put_json_name(struct hf_buf *out, const char *field, const char *name)
-{
-    hf_buf_printf(out, "\"%s\":", field);
-    hf_json_string(out, hf_slice_str(name), HF_JSON_TOOL);
 }
 
 /* ---- the table ------------------------------------------------------------------------------------------------- */
@@ -173,17 +167,15 @@ static void put_live(struct hf_buf *out, const struct hf_bench_plan *plan, const
     hf_buf_printf(out, "\033[K");
 }
 
-static void put_json_second(struct hf_buf *out, const struct hf_bench_plan *plan, const struct hf_bench_result *r)
+static json_t *second_json(const struct hf_bench_plan *plan, const struct hf_bench_result *r)
 {
     const struct hf_bench_latency *l = &r->now.latency;
 
-    hf_buf_put_u8(out, '{');
-    put_json_name(out, "test", plan->name);
-    hf_buf_printf(out,
-                  ",\"second\":%" PRIu64 ",\"ok\":%" PRIu64 ",\"errors\":%" PRIu64
-                  ",\"p50_ms\":%.3f,\"p99_ms\":%.3f,\"max_ms\":%.3f}\n",
-                  r->second, r->now.n_ok, r->now.n_errors, hf_bench_latency_ms(l, 0.5), hf_bench_latency_ms(l, 0.99),
-                  (double)l->most / 1e6);
+    return HF_JSON_OBJECT(JSON("test", plan->name), JSON("second", r->second), JSON("ok", r->now.n_ok),
+                          JSON("errors", r->now.n_errors),
+                          JSON("p50_ms", hf_json_fixed(hf_bench_latency_ms(l, 0.5), 3)),
+                          JSON("p99_ms", hf_json_fixed(hf_bench_latency_ms(l, 0.99), 3)),
+                          JSON("max_ms", hf_json_fixed((double)l->most / 1e6, 3)));
 }
 
 void hf_bench_print_second(const struct hf_bench_plan *plan, const struct hf_bench_result *r)
@@ -192,12 +184,12 @@ void hf_bench_print_second(const struct hf_bench_plan *plan, const struct hf_ben
 
     if (plan->is_showing_seconds) {
         if (plan->style == HF_TOOL_JSON) {
-            put_json_second(&out, plan, r);
+            hf_json_put(&out, second_json(plan, r));
         } else {
             hf_buf_printf(&out, "%5" PRIu64, r->second);
             put_second(&out, r);
-            hf_buf_put_u8(&out, '\n');
         }
+        hf_buf_put_u8(&out, '\n');
         print(&out);
     } else if (plan->is_live) {
         put_live(&out, plan, r);
@@ -208,63 +200,53 @@ void hf_bench_print_second(const struct hf_bench_plan *plan, const struct hf_ben
 
 /* ---- for programs ---------------------------------------------------------------------------------------------- */
 
-static void put_json_latency(struct hf_buf *out, const struct hf_bench_latency *l)
+static json_t *add_latency(json_t *json, const struct hf_bench_latency *l)
 {
-    hf_buf_printf(out, ",\"min_ms\":%.3f,\"mean_ms\":%.3f", (double)l->least / 1e6, hf_bench_latency_mean_ms(l));
+    HF_JSON_ADD(json, JSON("min_ms", hf_json_fixed((double)l->least / 1e6, 3)),
+                JSON("mean_ms", hf_json_fixed(hf_bench_latency_mean_ms(l), 3)));
     for (size_t i = 0; i < N_SHARES; i++)
-        hf_buf_printf(out, ",\"%s\":%.3f", shares[i].name, hf_bench_latency_ms(l, shares[i].share));
-    hf_buf_printf(out, ",\"max_ms\":%.3f", (double)l->most / 1e6);
+        HF_JSON_ADD(json, JSON(shares[i].name, hf_json_fixed(hf_bench_latency_ms(l, shares[i].share), 3)));
+    return HF_JSON_ADD(json, JSON("max_ms", hf_json_fixed((double)l->most / 1e6, 3)));
 }
 
-static void put_json_part(struct hf_buf *out, const char *field, const char *name, const struct hf_bench_part *part,
-                          uint64_t ns)
+static json_t *part_json(const char *field, const char *name, const struct hf_bench_part *part, uint64_t ns)
 {
-    hf_buf_put_u8(out, '{');
-    put_json_name(out, field, name);
-    hf_buf_printf(out, ",\"ok\":%" PRIu64 ",\"per_s\":%.1f,\"errors\":%" PRIu64, part->n_ok,
-                  per_second(part->n_in_time, ns), part->n_errors);
-    put_json_latency(out, &part->latency);
-    hf_buf_put_u8(out, '}');
+    json_t *json = HF_JSON_OBJECT(JSON(field, name), JSON("ok", part->n_ok),
+                                  JSON("per_s", hf_json_fixed(per_second(part->n_in_time, ns), 1)),
+                                  JSON("errors", part->n_errors));
+
+    return add_latency(json, &part->latency);
 }
 
 static void put_json(struct hf_buf *out, const struct hf_bench_plan *plan, const struct hf_bench_result *r,
                      const struct hf_bench_load *load, const struct hf_bench_servers *servers)
 {
+    json_t *errors = json_object(), *commands = json_array(), *nodes = json_array(), *json;
     char text[64];
 
-    hf_buf_put_u8(out, '{');
-    put_json_name(out, "test", plan->name);
-    hf_buf_printf(out,
-                  ",\"clients\":%u,\"pipeline\":%u,\"rate\":%" PRIu64 ",\"keys\":%" PRIu64 ",\"data_size\":%" PRIu64
-                  ",\"seconds\":%.3f,\"ok\":%" PRIu64 ",\"per_s\":%.1f",
-                  plan->clients, plan->pipeline, plan->rate, plan->keys, plan->data_size, (double)r->ns / 1e9,
-                  r->all.n_ok, per_second(r->all.n_in_time, r->ns));
-    put_json_latency(out, &r->all.latency);
-    hf_buf_printf(out, ",\"unanswered\":%" PRIu64 ",\"unsent\":%" PRIu64 ",\"reconnects\":%" PRIu64 ",\"errors\":{",
-                  r->n_unanswered, r->n_unsent, r->n_reconnects);
     for (uint32_t i = 0; i < r->n_words; i++) {
-        if (i > 0)
-            hf_buf_put_u8(out, ',');
-        hf_json_string(out, hf_slice_str(r->errors[i].word), HF_JSON_TOOL);
-        hf_buf_printf(out, ":%" PRIu64, r->errors[i].n);
+        struct hf_buf word = {0}; /* a name must be UTF-8 */
+
+        hf_tool_put_printable(&word, hf_slice_str(r->errors[i].word));
+        hf_buf_put_u8(&word, 0);
+        HF_JSON_ADD(errors, JSON((const char *)word.data, r->errors[i].n));
+        hf_buf_free(&word);
     }
-    hf_buf_put(out, "},", 2);
-    put_json_name(out, "server", plan->server);
+    for (uint32_t i = 0; r->kinds && i < r->n_kinds; i++)
+        json_array_append_new(commands, part_json("command", load->requests[i].name, &r->kinds[i], r->ns));
+    for (uint32_t i = 0; r->servers && i < r->n_servers; i++)
+        json_array_append_new(nodes, part_json("node", servers->at[i].name, &r->servers[i], r->ns));
     hf_bench_distribution_name(&plan->distribution, text);
-    hf_buf_printf(out, ",\"distribution\":\"%s\",\"seed\":%" PRIu64 ",\"client_busy\":%.3f,\"commands\":[", text,
-                  plan->seed, r->busy);
-    for (uint32_t i = 0; r->kinds && i < r->n_kinds; i++) {
-        if (i > 0)
-            hf_buf_put_u8(out, ',');
-        put_json_part(out, "command", load->requests[i].name, &r->kinds[i], r->ns);
-    }
-    hf_buf_printf(out, "],\"nodes\":[");
-    for (uint32_t i = 0; r->servers && i < r->n_servers; i++) {
-        if (i > 0)
-            hf_buf_put_u8(out, ',');
-        put_json_part(out, "node", servers->at[i].name, &r->servers[i], r->ns);
-    }
-    hf_buf_put(out, "]}\n", 3);
+    json = HF_JSON_OBJECT(JSON("test", plan->name), JSON("clients", plan->clients), JSON("pipeline", plan->pipeline),
+                          JSON("rate", plan->rate), JSON("keys", plan->keys), JSON("data_size", plan->data_size),
+                          JSON("seconds", hf_json_fixed((double)r->ns / 1e9, 3)), JSON("ok", r->all.n_ok),
+                          JSON("per_s", hf_json_fixed(per_second(r->all.n_in_time, r->ns), 1)));
+    HF_JSON_ADD(add_latency(json, &r->all.latency), JSON("unanswered", r->n_unanswered), JSON("unsent", r->n_unsent),
+                JSON("reconnects", r->n_reconnects), JSON("errors", errors), JSON("server", plan->server),
+                JSON("distribution", text), JSON("seed", plan->seed), JSON("client_busy", hf_json_fixed(r->busy, 3)),
+                JSON("commands", commands), JSON("nodes", nodes));
+    hf_json_put(out, json);
+    hf_buf_put_u8(out, '\n');
 }
 
 static void put_csv_row(struct hf_buf *out, const struct hf_bench_plan *plan, const char *kind,

@@ -1,7 +1,8 @@
 /* status.c: prints the nodes of `holdfast dev` and their addresses, as a table or as JSON. */
-#include "base/json.h"
 #include "base/mem.h"
+#include "base/util.h"
 #include "dev/dev.h"
+#include "tool/json.h"
 #include "tool/tools.h"
 
 #include <stdio.h>
@@ -81,70 +82,48 @@ static bool has_port(const struct hf_dev *d, const struct node *node, uint32_t n
 }
 
 /* Lists the addresses of the nodes `first` to `last`. Clients accept only one URL, so that is the first. */
-static void print_addresses(const struct hf_dev *d, const struct node *nodes, uint32_t first, uint32_t last)
+static json_t *add_addresses(json_t *json, const struct hf_dev *d, const struct node *nodes, uint32_t first,
+                             uint32_t last)
 {
     for (const struct field *f = fields; f < fields + sizeof fields / sizeof fields[0]; f++) {
-        bool has_any = false;
+        struct hf_buf list = {0};
 
-        printf(",\"%s\":", f->name);
-        for (uint32_t n = first; n <= last && !(has_any && *f->scheme); n++) {
-            if (!has_port(d, &nodes[n], n, f->kind))
-                continue;
-            printf("%s%s127.0.0.1:%u", has_any ? "," : "\"", f->scheme, hf_dev_port(d, n, f->kind));
-            has_any = true;
-        }
-        printf("%s", has_any ? "\"" : "null");
+        for (uint32_t n = first; n <= last && !(list.len != 0 && *f->scheme); n++)
+            if (has_port(d, &nodes[n], n, f->kind))
+                hf_buf_printf(&list, "%s%s127.0.0.1:%u", list.len != 0 ? "," : "", f->scheme,
+                              hf_dev_port(d, n, f->kind));
+        HF_JSON_ADD(json, JSON_OR_NULL(list.len != 0, f->name, hf_buf_slice(&list)));
+        hf_buf_free(&list);
     }
+    return json;
 }
 
-/* An empty text is null. */
-static void print_text(const char *before, const char *text)
+/* Returns -1 if it is unknown. */
+static int64_t shard_of(const struct hf_dev *d, const struct node *node)
 {
-    struct hf_buf out = {0};
+    int64_t shard;
 
-    if (*text)
-        hf_json_string(&out, hf_slice_str(text), HF_JSON_TOOL);
-    else
-        hf_buf_printf(&out, "null");
-    printf("%s%.*s", before, (int)out.len, (const char *)out.data);
-    hf_buf_free(&out);
-}
-
-/* Zero is null. */
-static void print_number(const char *before, uint32_t number)
-{
-    if (number != 0)
-        printf("%s%u", before, number);
-    else
-        printf("%snull", before);
-}
-
-static const char *shard_of(const struct hf_dev *d, const struct node *node)
-{
-    return d->shards == 0 ? "0" : *node->info.shard ? node->info.shard : "null";
+    return d->shards == 0 ? 0 : hf_parse_int64(hf_slice_str(node->info.shard), &shard) ? shard : -1;
 }
 
 static void print_json(const struct hf_dev *d, const struct node *nodes)
 {
+    json_t *list = json_array(), *json;
     uint32_t leader = 0;
 
-    for (uint32_t n = 1; n <= hf_dev_nodes(d); n++)
-        if (strcmp(nodes[n].info.role, "leader") == 0 && strcmp(shard_of(d, &nodes[n]), "0") == 0)
-            leader = n;
-    print_text("{\"dir\":", d->dir);
-    print_number(",\"leader\":", leader);
-    print_addresses(d, nodes, 1, hf_dev_nodes(d));
-    printf(",\"nodes\":[");
     for (uint32_t n = 1; n <= hf_dev_nodes(d); n++) {
-        printf("%s{\"node\":%u", n > 1 ? "," : "", n);
-        print_number(",\"pid\":", (uint32_t)nodes[n].pid);
-        print_text(",\"process\":", nodes[n].process);
-        print_text(",\"role\":", nodes[n].info.role);
-        printf(",\"shard\":%s", shard_of(d, &nodes[n]));
-        print_addresses(d, nodes, n, n);
-        printf("}");
+        const struct node *node = &nodes[n];
+        int64_t shard = shard_of(d, node);
+
+        if (strcmp(node->info.role, "leader") == 0 && shard == 0)
+            leader = n;
+        json = HF_JSON_OBJECT(JSON("node", n), JSON_OR_NULL(node->pid != 0, "pid", (int64_t)node->pid),
+                              JSON("process", node->process), JSON_OR_NULL(*node->info.role, "role", node->info.role),
+                              JSON_OR_NULL(shard >= 0, "shard", shard));
+        json_array_append_new(list, add_addresses(json, d, nodes, n, n));
     }
-    printf("]}\n");
+    json = HF_JSON_OBJECT(JSON("dir", d->dir), JSON_OR_NULL(leader != 0, "leader", leader));
+    hf_json_print(HF_JSON_ADD(add_addresses(json, d, nodes, 1, hf_dev_nodes(d)), JSON("nodes", list)));
 }
 
 int hf_dev_status(const struct hf_dev *d)
