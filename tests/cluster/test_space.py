@@ -310,7 +310,8 @@ def test_the_largest_topics_and_tables_are_reported():
 
         out = tool("status", *at(node))[1]
         assert "space used: keys" in out and "largest topics: hidden 30.1 kB, public 10.1 kB\n" in out, out
-        assert ' a "b??<i> 4.1 kB\n' in out and "warning: topic 'hidden' has reached topic-max-bytes" in out, out
+        assert ' a "b\\x0a\\x1b<i> 4.1 kB\n' in out, out
+        assert "warning: topic 'hidden' has reached topic-max-bytes" in out, out
         shown = json.loads(tool("status", *at(node), "--json")[1])["space"]
         assert shown["largest_tables"][3] == {"name": odd, "bytes": 4096} and len(shown["refusals"]) == 3, shown
         metrics = node.http("/metrics")[1]

@@ -213,8 +213,8 @@ PUBLIC = {
     "reach": "variables",
     "extension": "link wire",
     "config": "conceal keep lines processes",
-    "tool": "archive_status arguments cli client info input local lost_triggers options secure shards sql_database "
-            "stop tenants times tools top exec",
+    "tool": "archive_status arguments cli client info input json local lost_triggers options secure shards "
+            "sql_database stop table tenants times tools top exec",
     "follow": "apply compare cut source",
     "replay": "applier cut moment stopped",
     "shell": "csv_import load print session split",
@@ -242,7 +242,7 @@ LIBRARIES = {
     "zlib.h": "batch tool",
     "lz4frame.h": "batch",
     "snappy-c.h": "batch",
-    "jansson.h": "data topics ui trace object",
+    "jansson.h": "data tool topics ui trace object",
     "curl/curl.h": "trace object",
     "librdkafka/rdkafka.h": "import",
     "openssl/ssl.h": "tls tool setup bench extension",
@@ -659,6 +659,7 @@ def check_cppcheck(root):
     options += [*INCLUDES, "-D_GNU_SOURCE", '-DHF_VERSION=""', "--template={file}:{line}: {message} [{id}]"]
     options += [f"--suppress={rule}" for rule in CPPCHECK_WRONG] + ["--suppress=missingIncludeSystem"]
     options += ["-I", "tests", "-DSTART_TEST(name)=void name(int _i)", "-DEND_TEST="]
+    options += ["-D_Generic(...)=generic"]  # which it cannot parse
     # With more than one job, cppcheck examines each file alone, so that its result does not depend on the batch.
     yield from analyze(root, analyzed_files(root), lambda batch: ["cppcheck", "-j2", *options, *batch], c_flags(),
                        version, lambda run: re.findall(r"(?m)^\S+:\d+: .*", run.stderr), cache_of(root, "cppcheck"))
