@@ -56,7 +56,7 @@ static const struct hf_command subcommands[] = {
      HF_DOC(
          HF_GROUP_HOLDFAST, "0.5.0", "One change of the map", "choice:string",
          "Before the first split, chooses whether the keys without a hash tag will be SPREAD over the slots, or stay "
-         "TOGETHER in slot 0. Requires feature level 7.")},
+         "TOGETHER in slot 0.")},
     {SUBCOMMAND("split", -5), AUDITED,
      DOC("One change of the map", "parent:integer slots:string node:string...",
          "Begins to move slots, such as 8192-16383, to a new shard, and returns its id. Its nodes are learners of the "

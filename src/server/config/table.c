@@ -155,7 +155,7 @@ const struct hf_setting hf_settings_table[] = {
     {"timeout", SECONDS, AT(timeout_s), "0", 0, 31536000, LIVE, "timeout", NULL, NULL,
      "disconnect clients that are idle for this many seconds; 0 = never"},
     {"proto-max-bulk-len", BYTES, AT(bulk_bytes_max), "512mb", KB, 512 * MB, LIVE, "proto-max-bulk-len", NULL, NULL,
-     "maximum size of an argument. While a member runs release 0.2.0 or older, the default is 64mb"},
+     "maximum size of an argument"},
     {"max-args", NUMBER, AT(args_max), "1048576", 16, 16777216, LIVE, NULL, NULL, NULL,
      "maximum number of arguments of a command"},
     {"client-query-buffer-limit", BYTES, AT(query_bytes_max), "1gb", MB, 4 * GB, LIVE, "client-query-buffer-limit",
@@ -284,23 +284,22 @@ const struct hf_setting hf_settings_table[] = {
      "whether the database shrinks automatically when more than half of its file is free; see also holdfast compact"},
     {"shard-rules", CHOICE, AT(shard_rules), "off", 0, 0, REPLICATED, NULL, "off|spread|together", NULL,
      "makes a cluster with one shard refuse what would fail after a split with this value of --untagged; see "
-     "docs/operate/first-split.md. Requires feature level 7"},
+     "docs/operate/first-split.md"},
     {"apply-memory", BYTES, AT(apply_memory), "0", 0, 1024 * GB, REPLICATED, NULL, NULL, NULL,
      "memory for applying one request; a request that needs more has no effect. 0 = a third of the memory that the "
-     "smallest member of the shard has beyond its state-memory. Requires feature level 7"},
+     "smallest member of the shard has beyond its state-memory"},
     {"apply-steps", NUMBER, AT(apply_steps), "0", 5000000, UINT64_C(1000000000000), REPLICATED, NULL, NULL, NULL,
      "work for one request, in steps of about 10 ns, outside tenants and in those without max-steps; a request that "
-     "takes more has no effect. 0 = 100000000 in tenants, and no limit outside. Requires feature level 8"},
+     "takes more has no effect. 0 = 100000000 in tenants, and no limit outside"},
     {"script-steps", NUMBER, AT(script_steps), "500000000", 10000, UINT64_C(1000000000000), REPLICATED, NULL, NULL,
      NULL,
      "amount of work after which a script is aborted and rolled back. A step is one Lua instruction or about 10 ns of "
-     "other work, so the default is about five seconds, during which other commands wait. Below feature level 5 the "
-     "default is 2500000"},
+     "other work, so the default is about five seconds, during which other commands wait"},
     {"script-memory", BYTES, AT(script_memory), "512mb", 16 * MB, GB, REPLICATED, NULL, NULL, NULL,
-     "separate limit for each of a script's Lua memory, writes and reply. Requires feature level 5"},
+     "separate limit for each of a script's Lua memory, writes and reply"},
     {"cross-slot", CHOICE, AT(cross_slot), "refuse", 0, 0, REPLICATED, NULL, "refuse|parts", NULL,
      "with several shards, whether MGET, MSET, DEL, UNLINK, EXISTS and TOUCH of several slots fail, or run in parts "
-     "that are not atomic together; see docs/use/shards.md. Requires feature level 7"},
+     "that are not atomic together; see docs/use/shards.md"},
     {"enable-debug-command", FLAG, AT(enable_debug_command), "no", 0, 0, FIXED, "enable-debug-command", NULL, NULL,
      "allows the DEBUG command, for tests"},
     {"maxmemory", BYTES, AT(maxmemory), "0", 0, INT64_MAX, REPLICATED, "maxmemory", NULL, "Eviction",

@@ -179,7 +179,7 @@ void hf_config_markdown(struct hf_buf *out)
              "  and overrides all sources above at the next start, which is logged. To undo it, set it to the value\n"
              "  from the command line, or stop the node and delete the file.\n"
              "- Live *cluster*: applies to all nodes and can be set on any of them. It is part of the replicated\n"
-             "  state and overrides each node's startup value. Requires feature level 2 (`INFO server`).\n\n"
+             "  state and overrides each node's startup value.\n\n"
              "## The file\n\n"
              "Each line is `SETTING VALUE`, with the quoting rules of `redis.conf`:\n\n"
              "```\n"
