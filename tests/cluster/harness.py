@@ -23,7 +23,7 @@ from http.client import HTTPException
 
 import in_tenant
 
-HOLDFASTD = os.environ.get("HOLDFASTD", "build/holdfastd")
+HOLDFASTD = os.path.abspath(os.environ.get("HOLDFASTD", "build/holdfastd"))
 
 
 def server_contains(*texts):
@@ -41,7 +41,7 @@ if REPORTS:
     os.chmod(REPORTS, 0o1733)  # some tests run a program as another user
     os.environ["LSAN_OPTIONS"] = f"{os.environ.get('LSAN_OPTIONS', '')}:log_path={REPORTS}/report:log_exe_name=1"
 # The operators' tool is built beside the server.
-HOLDFAST = os.path.join(os.path.dirname(os.path.abspath(HOLDFASTD)), "holdfast")
+HOLDFAST = os.path.join(os.path.dirname(HOLDFASTD), "holdfast")
 # Nothing of the caller's settings may change what the programs do.
 CLEAN = {k: v for k, v in os.environ.items() if not k.startswith(("HOLDFAST", "AWS_"))}
 # The number of I/O threads, which otherwise follows the number of cores. Older releases ignore the variable.
