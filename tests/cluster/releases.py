@@ -1,70 +1,49 @@
 #!/usr/bin/env python3
-"""The programs of earlier releases, built from the repository's history. With HOLDFAST_LONG=1 these include two commits
-of lower feature levels that preceded the first release. With HF_TEST_SHORT=1 only the last release is available.
-
-    releases.py [LEVEL...]    builds the releases of these feature levels, or all that are available
-"""
+"""The programs of the last release, for the tests of the rolling upgrade. Run as a program, this builds them from the
+repository's history. Earlier releases are not built: tests/stored has their data."""
 import fcntl
 import os
 import shutil
 import subprocess
-import sys
 import time
 
-from harness import HOLDFASTD, Skip, wait_for
+from harness import Skip, server_contains, wait_for
 from tool_runs import succeed
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-# By feature level: 0.1.0 to 0.6.0.
-RELEASES = {3: "0462b04", 4: "6cce441", 5: "48baf259", 6: "399fc5e0", 7: "e62bbdfe", 8: "cc515d99"}
-if os.environ.get("HOLDFAST_LONG"):
-    RELEASES = {1: "675e5cabe0c956003f9245476c8d7dffc6a922dc", 2: "d72157b", **RELEASES}
-LAST_LEVEL = max(RELEASES)
+LAST_COMMIT, LAST_LEVEL = "cc515d99", 8  # 0.6.0
 NEW_LEVEL = 9
-AUTOMATIC_LEVEL = 7  # an upgrade rises to it without a command
+HAS_ASAN = server_contains(b"__asan_init")
 # Scripts can observe the address of Lua's memory, which AddressSanitizer moves (src/machine/script/memory.c).
 # Nodes with different addresses refuse each other, so every cluster of mixed releases needs this.
 ASAN_ADDRESS = "-DFIXED_ADDRESS=0x200000000000"
-# For a test that tolerates no failed command. Release 0.4.0 can close its clients at the moment when the leader
-# changes, unless no-leader-disconnect is 0.
+# For a test that tolerates no failed command.
 PATIENT = ["--no-leader-disconnect", "0", "--no-leader-timeout", "15000"]
 # A busy machine must not cause an election. A stop waits twice as long for its successor, and is limited to 10 s.
 ELECTION_TIMEOUT_MS = 4000
 
 
-def has_asan():
-    with open(HOLDFASTD, "rb") as f:
-        return b"__asan_init" in f.read()
-
-
-def is_available(level):
-    return level == LAST_LEVEL or os.environ.get("HF_TEST_SHORT") != "1"
-
-
-def old_server(level, is_optimized=False):
-    """The holdfastd of the last release of this feature level. It is built once. is_optimized: as a release build."""
-    if not is_available(level):
-        raise Skip("runs only in ./tests/run full")
-    suffix = "-release" * is_optimized + "-beside-asan" * has_asan()
-    at = os.path.join(TOP, "build-earlier", RELEASES[level] + suffix)
+def old_server(*, is_optimized=False):
+    """The holdfastd of the last release, which is built once. is_optimized: as a release build."""
+    suffix = "-release" * is_optimized + "-beside-asan" * HAS_ASAN
+    at = os.path.join(TOP, "build-earlier", LAST_COMMIT + suffix)
     server = os.path.join(at, "build", "holdfastd")
     os.makedirs(os.path.dirname(at), exist_ok=True)
     with open(f"{at}.lock", "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # another suite may be building it
         if not all(os.access(program, os.X_OK) for program in (server, server[:-1])):
-            # CI builds the last one with an empty cache.
-            build(RELEASES[level], at, 3 if is_optimized else 0 if level == LAST_LEVEL else 1)
+            build(LAST_COMMIT, at, 3 if is_optimized else 0)  # CI builds it with an empty cache
     return server
 
 
-def old_tool(level):
+def old_tool():
     """The program holdfast of the same release."""
-    return old_server(level)[:-1]
+    return old_server()[:-1]
 
 
-def old_library(level):
+def old_library():
     """The SQLite extension of the same release."""
-    return os.path.join(os.path.dirname(old_server(level)), "libholdfast-sqlite.so")
+    return os.path.join(os.path.dirname(old_server()), "libholdfast-sqlite.so")
 
 
 def build(commit, at, optimization):
@@ -72,9 +51,9 @@ def build(commit, at, optimization):
     try:
         found = subprocess.run([*git, "cat-file", "-e", commit + "^{commit}"], capture_output=True).returncode
     except FileNotFoundError:
-        raise Skip("git is not installed, so an earlier release cannot be built") from None
+        raise Skip("git is not installed, so the last release cannot be built") from None
     if found != 0:
-        raise Skip("the history of this repository does not reach back to the earlier releases "
+        raise Skip("the history of this repository does not reach back to the last release "
                    "(a shallow clone: git fetch --unshallow)")
     began = time.monotonic()
     shutil.rmtree(at, ignore_errors=True)
@@ -86,39 +65,18 @@ def build(commit, at, optimization):
     if "CC" not in env and shutil.which("ccache"):
         env["CC"] = "ccache gcc"
     options = [f"-Doptimization={optimization}", "-Ddebug=false", "-Dwerror=false", "-Dtests=false"]
-    if has_asan():
+    if HAS_ASAN:
         options.append(f"-Dc_args={ASAN_ADDRESS}")
-    programs = ["holdfastd", "holdfast"]
-    if os.path.exists(os.path.join(at, "include/holdfast/sqlite.h")):
-        programs.append("libholdfast-sqlite.so")
+    programs = ["holdfastd", "holdfast", "libholdfast-sqlite.so"]
     for command in (["meson", "setup", "build", *options], ["ninja", "-C", "build", *programs]):
         p = subprocess.run(command, cwd=at, env=env, capture_output=True, text=True)
         assert p.returncode == 0, f"release {commit} does not build: {p.stdout[-2000:]}{p.stderr[-2000:]}"
     print(f"     built the release {commit} in {time.monotonic() - began:.0f} s")
 
 
-def levels_from(first):
-    return [known for known in RELEASES if known >= first]
-
-
-def for_each_release(test, levels=RELEASES):
-    """One test for each release; `test` gets its feature level."""
-    def bound(level):
-        def run():
-            test(level)
-        run.__name__ = f"{test.__name__}_from_level_{level}"
-        return run
-    return [bound(level) for level in levels]
-
-
 def level(node):
-    """The cluster's feature level as this node knows it; a server of the first release knows only its own."""
-    return int(node.info("members").get("feature_level", 1))
-
-
-def level_after_upgrade(old):
-    """Level 1 is also that of an empty state, so it is not held."""
-    return NEW_LEVEL if old == 1 else max(old, AUTOMATIC_LEVEL)
+    """The cluster's feature level as this node knows it."""
+    return int(node.info("members")["feature_level"])
 
 
 def finalize(nodes):
@@ -127,15 +85,8 @@ def finalize(nodes):
     wait_for("the new level", lambda: all(level(node) == NEW_LEVEL for node in nodes))
 
 
-def main(words):
-    if not set(words) <= set(map(str, RELEASES)):
-        sys.exit(f"usage: releases.py [LEVEL...], where LEVEL is one of {', '.join(map(str, RELEASES))}")
-    for wanted in map(int, words) if words else filter(is_available, RELEASES):
-        try:
-            old_server(wanted)
-        except Skip as e:
-            print(f"     the release {RELEASES[wanted]} was not built: {e}")
-
-
 if __name__ == "__main__":
-    main(sys.argv[1:])
+    try:
+        old_server()
+    except Skip as e:
+        print(f"     the release {LAST_COMMIT} was not built: {e}")

@@ -398,6 +398,12 @@ def make_indexes(server):
     return {}
 
 
+def make_setup(server):
+    """The directory of `holdfast setup`."""
+    run(server, "setup", "--out", "setup", "--tls", *(f"198.51.100.{i}" for i in (1, 2, 3)))
+    return {}
+
+
 def make_bucket(server):
     """A node of 0.3.0, which did not record the endpoint, and the objects of its encrypted archive."""
     os.rename(tiers.key_options(".")[1], "key")
@@ -441,7 +447,7 @@ def make_reverted(server):
 MAKERS = {"cluster": make_cluster, "scripts": make_scripts, "shards": make_shards, "encrypted": make_encrypted,
           "level-1": make_low_level, "level-2": make_low_level, "held-at-level-7": make_upgraded,
           "finalized": lambda *servers: make_upgraded(*servers, is_finalized=True), "obsolete": make_obsolete,
-          "indexes": make_indexes, "bucket": make_bucket, "reverted": make_reverted}
+          "indexes": make_indexes, "setup": make_setup, "bucket": make_bucket, "reverted": make_reverted}
 
 
 def main(release, build, *fixtures):

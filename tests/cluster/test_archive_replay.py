@@ -8,7 +8,7 @@ import time
 
 import releases
 from archives import Directory, start_archive, status, take_base, wait_archived
-from harness import HOLDFASTD, PATIENCE, Cluster, Node, at, run_tests, tool, wait_for
+from harness import HOLDFASTD, PATIENCE, Cluster, Node, at, only_in_full, run_tests, tool, wait_for
 from shards import Sharded
 
 LIMIT = 4 << 20
@@ -125,8 +125,9 @@ def test_each_shard_counts_its_own_log():
         assert {node.info("archive")["archive_other_writer"] for node in (first, second)} == {"0"}
 
 
-def test_release_0_5_0_reads_and_continues_the_log():
-    old = releases.old_server(7)
+def test_the_last_release_reads_and_continues_the_log():
+    only_in_full()
+    old = releases.old_server()
     with Directory() as store, Cluster(1, binary=old) as c:
         node = c.leader()
         history = start_archive(c, store)
@@ -138,7 +139,7 @@ def test_release_0_5_0_reads_and_continues_the_log():
             write(node, 17 if options else 1)
             wait_for("the base", lambda: len(store.names(f"{history}/base/")) == before + bool(options))
         wait_archived(c)
-        subprocess.run([releases.old_tool(7), "archive", "verify", store.url], check=True,
+        subprocess.run([releases.old_tool(), "archive", "verify", store.url], check=True,
                        stdout=subprocess.DEVNULL, env={"TMPDIR": store.scratch}, timeout=4 * PATIENCE)
 
 

@@ -234,16 +234,6 @@ def test_the_last_entry_is_repeated_with_its_index_and_term():
         follow_the_report(c, store, objects)
 
 
-def test_the_last_entry_is_repeated_with_its_bytes():
-    """The barriers of release 0.5.0 contain no random number, so only the write before the last entry differs."""
-    with Directory() as store, Cluster(1, binary=old_server(7)) as c:
-        objects = repeat_the_last_barrier(c, store)
-        with stopped(c):
-            c.nodes[0].binary = HOLDFASTD
-            store.set_fault(None)
-        follow_the_report(c, store, objects)
-
-
 def test_the_finding_outlasts_the_journal():
     with Directory() as store, Cluster(1, extra=SHORT_JOURNAL) as c:
         objects = lose_a_write(c, store)
@@ -282,7 +272,7 @@ def test_a_crash_and_a_gap_are_no_revert():
 
 def test_the_previous_release_opens_everything_during_a_held_upgrade():
     only_in_full()
-    with Directory() as store, Cluster(1, binary=old_server(7)) as c:
+    with Directory() as store, Cluster(1, binary=old_server()) as c:
         node, = c.nodes
         start_archive(c, store)
         snapshot(c)
@@ -294,12 +284,12 @@ def test_the_previous_release_opens_everything_during_a_held_upgrade():
         _, go_on = wait_report(c)
         assert tool(*at(node), *go_on)[0] == 0
         wait_archived(c)
-        node.binary = old_server(7)
+        node.binary = old_server()
         restart(c)
         node.call("SET", "k", "new")
         wait_archived(c)
         for url in store.url, go_on[-1]:
-            subprocess.run([old_tool(7), "archive", "verify", "--quiet", url], check=True, env=CLEAN)
+            subprocess.run([old_tool(), "archive", "verify", "--quiet", url], check=True, env=CLEAN)
 
 
 def test_the_list_shows_the_state_and_the_descent_of_histories():

@@ -4,14 +4,10 @@ import os
 import subprocess
 
 from harness import Cluster, at, run_tests, tool, wait_for
-from lua_scripts import store_golden_results
-from releases import old_server
 
 REFUSAL = "scripts give different results on the two nodes (probe 1)"
 # A library that changes the floating-point mode of the process, as one built with -ffast-math does.
 LIBRARY = "#include <fenv.h>\n__attribute__((constructor)) static void change(void) { fesetround(FE_UPWARD); }\n"
-STORE_ERRORS = """local known = pcall(redis.acl_check_cmd, unpack(ARGV))
-redis.call('SET', KEYS[1], tostring(known) .. redis.pcall(unpack(ARGV)).err)"""
 
 
 def make_odd(node):
@@ -25,27 +21,6 @@ def wait_refused(node):
     node.wait_log(REFUSAL)
     assert not node.is_ready()
     assert "repair" not in node.info()["raft_problem"]
-
-
-def test_release_0_2_0_sends_no_probes_and_computes_the_same():
-    c = Cluster(3)
-    c.node(1).binary = old_server(4)
-    with c:
-        c.leader().call("CONFIG", "SET", "script-steps", 50000000)
-        keys = store_golden_results(c.leader(), "old")
-        added = set(c.node(2).call("COMMAND", "LIST")) - set(c.node(1).call("COMMAND", "LIST"))
-        assert added
-        for name in sorted(added):  # a script can store the error for a command that only new nodes have
-            keys.append(name)
-            c.leader().call("EVAL", STORE_ERRORS, 1, name, *name.split(b"|"))
-        for key in keys:
-            assert c.node(1).call("GET", key) == c.node(2).call("GET", key), key
-        if c.leader() is c.node(1):  # it would refuse the rules
-            c.node(1).call("HF.TRANSFER", 2)
-        rules = ["~*", "+@stream", *(b"+" + name for name in sorted(added)), "-hf.topic"]
-        c.leader(c.nodes[1:]).call("ACL", "SETUSER", "app", "on", *rules)
-        assert c.node(1).call("ACL", "DRYRUN", "app", "XLEN", "s") == "OK"
-        c.same_digest()
 
 
 def test_a_cluster_does_not_form_with_an_odd_node():

@@ -6,7 +6,6 @@ import os
 import shutil
 
 from harness import Cluster, Node, at, only_in_full, run_tests, tool, wait_for
-from releases import old_server
 from shards import Sharded
 
 IS_COPY = "is a copy of the data directory of another running node"
@@ -74,18 +73,6 @@ def test_a_node_that_has_moved_is_no_clone():
         moved.start("--peer-advertise", f"127.0.0.1:{moved.peer_port}").wait_ready()
         assert moved.call("SET", "k", 1) == "OK" and not warnings(c.nodes)
         node.kill()
-
-
-def test_a_clone_of_the_previous_release_is_refused():
-    only_in_full()
-    c = Cluster(3, room=1)
-    c.node(3).binary = old_server(7)
-    with c:
-        c.prevent_elections()
-        clone, size = clone_of(c, c.node(3)), c.node(3).log_size()
-        clone.start()
-        wait_for("both warnings", lambda: len(warnings(c.nodes[:2])) == 2)
-        assert c.node(3).call("SET", "k", 1) == "OK" and "link down" not in c.node(3).log_since(size)
 
 
 def test_a_clone_in_another_shard_stops():

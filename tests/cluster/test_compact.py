@@ -1,20 +1,17 @@
 #!/usr/bin/env python3
-"""Compaction on real processes: disk space comes back, deleted data is erased, and files of earlier releases get their
-checksums. Run: HOLDFASTD=build/holdfastd tests/cluster/test_compact.py [part of a test's name ...]"""
+"""Compaction on real processes: disk space comes back, and deleted data is erased.
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_compact.py [part of a test's name ...]"""
 import json
 import os
 import re
 import shutil
 import signal
-import subprocess
 
-from harness import HOLDFASTD, Cluster, Load, Skip, at, need_crash_points, run_tests, tool, wait_for
-from releases import for_each_release, old_server, old_tool
+from harness import Cluster, Load, Skip, at, need_crash_points, run_tests, tool, wait_for
 from replies import as_map, write_all
 
 MB = 1000000
 SMALL_JOURNAL = ["--journal-segment-bytes", "256kb"]
-SHORT_JOURNAL = [*SMALL_JOURNAL, "--journal-retain-bytes", "256kb", "--journal-max-bytes", "1mb"]
 
 
 def status(node):
@@ -42,11 +39,6 @@ def database_bytes(node):
 
 def database_files(node):
     return sorted(name for name in os.listdir(node.dir) if re.fullmatch(r"state-\d+\.db(-new)?", name))
-
-
-def has_checksums(path):
-    with open(path, "rb") as f:
-        return f.read(21)[20] != 0  # the reserved bytes of each page
 
 
 def secrets_in(directory):
@@ -278,80 +270,5 @@ def test_r62_a_crash_at_any_step_loses_nothing():
 
 # ---- earlier releases -----------------------------------------------------------------------------------------
 
-def replace(node, binary):
-    assert node.stop() == 0
-    node.binary = binary
-    node.start().wait_ready()
-
-
-def with_checksums_after_an_upgrade(level):
-    """Also the old release's backup, which is restored by this one."""
-    with Cluster(3, SMALL_JOURNAL, binary=old_server(level)) as c, Cluster(0, room=1) as other:
-        fill(c.leader(), 2)
-        wait_committed(c.leader())  # a backup of the first release has only that
-        backup = os.path.join(c.dir, "backup")
-        subprocess.run([old_tool(level), "backup", *at(c.leader()), "--out", backup], check=True, capture_output=True)
-        load = Load(c, writers=2).start()
-        for node in c.nodes:
-            assert not any(has_checksums(n.state_file()) for n in c.nodes)
-            replace(node, HOLDFASTD)
-            load.wait_acks(5)
-        c.settle()
-        load.wait_acks(5)
-        load.stop().verify()
-        c.same_digest()
-        assert all(has_checksums(node.state_file()) and len(database_files(node)) == 1 for node in c.nodes)
-
-        restored = other.add("1", through=c.nodes, start=False)
-        restored.join, restored.is_alone = None, True
-        code, _, err = tool("restore", backup, "--dir", restored.dir, "--quiet")
-        assert code == 0, err
-        other.settle([restored.start()])
-        assert has_checksums(restored.state_file())
-        assert restored.call("DBSIZE") == 200, restored.call("DBSIZE")
-
-
-def test_below_level_5_the_last_release_reads_what_was_compacted():
-    """Its own directory after a compaction, and copies in both directions."""
-    old = old_server(4)
-    with Cluster(3, SHORT_JOURNAL, binary=old) as c:
-        new, other, stays = c.nodes
-
-        def lead(node):
-            if c.leader() is not node:
-                c.leader().call("HF.TRANSFER", node.name)
-            wait_for(f"node {node.number} to lead", lambda: c.leader() is node)
-
-        def miss_the_journal(node, source, prefix):
-            node.kill()
-            lead(source)
-            fill(source, 1, prefix)
-
-        c.leader().call("HSET", "hash", *[word for i in range(500) for word in (i, "x" * 100)])
-        c.leader().call("SET", "expires", "value", "EX", 1000)
-        replace(new, HOLDFASTD)
-        miss_the_journal(other, new, "first")
-        code, result, _ = compact(new)
-        assert code == 1 and [row["result"] for row in result["nodes"]] == ["ok", "unreachable", "failed"], result
-        assert "its release does not support compaction" in result["nodes"][2]["detail"]
-        assert database_files(new) == ["state-2.db"] and not has_checksums(new.state_file())
-        other.start().wait_ready()
-        c.same_digest()
-        assert other.counter("raft_state_installs_total") == 1
-
-        replace(new, old)
-        c.same_digest()
-        assert new.call("HLEN", "hash") == 500 and new.call("TTL", "expires") > 0
-        last_index = int(new.info()["raft_applied_index"])
-        miss_the_journal(new, other, "second")
-        wait_for("a cut of the old leader's journal",
-                 lambda: fill(other, 1, "third") or int(other.info()["raft_first_index"]) > last_index + 10)
-        new.binary = HOLDFASTD
-        new.start().wait_ready()
-        c.same_digest()
-        assert new.counter("raft_state_installs_total") >= 1 and not has_checksums(new.state_file())
-
-
 if __name__ == "__main__":
-    run_tests([v for k, v in list(globals().items()) if k.startswith("test_")]
-              + for_each_release(with_checksums_after_an_upgrade, [3, 4]))
+    run_tests([v for k, v in list(globals().items()) if k.startswith("test_")])

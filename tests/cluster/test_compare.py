@@ -6,7 +6,6 @@ import json
 import re
 
 from harness import Cluster, Load, at, need_crash_points, run_tests, tool, wait_for
-from releases import old_server
 
 NO_REPAIR = ["--auto-repair", "no"]
 
@@ -194,20 +193,6 @@ def test_restarts_and_changes_of_members_raise_no_alarm():
             load.stop()
         wait_confirmed(c)
         assert_no_alarm(c.nodes)
-
-
-def test_status_reports_a_difference_from_an_old_member():
-    c = cluster(3)
-    for node in c.nodes[1:]:
-        node.binary = old_server(4)
-    with c:
-        c.leader().call("SET", "victim", "right")
-        wait_for("exit status 0", lambda: tool("status", *at(c.node(1)))[0] == 0)
-        go_wrong(c, c.node(1))
-        wait_for("the difference", lambda: "node 2: replicas differ: the state differs from that of node 1" in
-                 tool("status", *at(c.node(1)))[1])
-        assert tool("status", *at(c.node(2)))[0] == 1
-        assert status(c.node(1)) == "ok", "members of an old release have no vote"
 
 
 if __name__ == "__main__":

@@ -6,7 +6,6 @@ import re
 import shlex
 
 from harness import Cluster, ReplyError, at, only_in_full, run_tests, tool, wait_for
-from releases import old_server
 from replies import answer, connect_as, error_of, pipeline, write_all
 from shards import Sharded
 
@@ -166,35 +165,6 @@ def test_only_the_owner_revokes_while_a_shard_is_down():
         assert shop.call("HF.LEASE", "LIST") == [own]
         assert error_of(shop, "HF.LEASE", "REVOKE", own).startswith("UNKNOWN")
         assert node.call("HF.LEASE", "LIST") == [shared, foreign]
-
-
-def test_leases_and_sessions_of_the_previous_level():
-    c = Cluster(2)
-    new, old = c.nodes
-    binary, old.binary = old.binary, old_server(6)
-    with c:
-        c.prevent_elections()
-        made = []
-        for leader in (old, new):
-            if c.leader() is not leader:
-                c.leader().call("HF.TRANSFER", leader.number)
-                c.settle()
-            for node in c.nodes:
-                bank = user(node, "bank", "~bank:*")
-                made.append((lease_with(bank, f"bank:{len(made)}"), bank.call("HF.SESSION", "OPEN")))
-                assert user(node, "shop", "~shop:*").call("HF.LEASE", "KEEPALIVE", made[-1][0]) == HOUR
-        assert "level" in error_of(new, "ACL", "SETUSER", "shop", "max-connections=1")
-        c.same_digest()
-        old.stop()
-        old.binary = binary
-        old.start()
-        c.settle()
-        shop, bank = connect_as(old, "shop", "p"), connect_as(old, "bank", "p")
-        for lease, session in made:
-            assert is_refused(shop, "HF.LEASE", "REVOKE", lease)
-            assert bank.call("HF.ONCE", session, 1, "HF.LEASE", "REVOKE", lease) == 1
-            assert shop.call("HF.SESSION", "CLOSE", session) == 1
-        c.same_digest()
 
 
 # ---- every command -----------------------------------------------------------------------------------------------

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Results that follow Redis from feature level 5 or 9 on, and stay those of the earlier release below it.
+"""Results that follow Redis. Those of feature level 9 stay those of the last release during the hold.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_corrections.py [part of a test's name ...]"""
 from commands_dump import seal
 from harness import HOLDFASTD, Cluster, run_tests, wait_for
@@ -77,22 +77,6 @@ def test_errors_are_counted_by_their_own_word():
             assert counts.get(f"errorstat_{word}") == "count=1", counts
 
 
-def test_scripts_get_the_old_results_below_level_5():
-    with Cluster(3, binary=old_server(4)) as c:
-        new = c.followers()[0]
-        assert new.stop() == 0
-        new.binary = HOLDFASTD
-        new.start()
-        c.settle()
-        old = c.leader()
-        before = [run(old, line, *IN_SCRIPT) for line, _ in CASES + SCRIPT_CASES]
-        old.call("HF.TRANSFER", new.name)
-        assert c.leader() is new
-        for (line, corrected), expected in zip(CASES + SCRIPT_CASES, before):
-            assert run(new, line, *IN_SCRIPT) == expected != corrected, line
-        c.same_digest()
-
-
 def test_numbers_versions_and_replicas_stay_below_level_9():
     commands = (("EVAL", "redis.call('SET', 'n', 19.99) return redis.call('GET', 'n')", 0),
                 ("EVAL", "return type(cjson.decode_array_with_array_mt)", 0),
@@ -100,7 +84,7 @@ def test_numbers_versions_and_replicas_stay_below_level_9():
                 ("EVAL", "return redis.call('SET', 'address', tostring({}))", 0),
                 ("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM"), ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">"),
                 ("HSET", "h", "a", 1, "b", 2), ("HPEXPIRE", "h", 1, "FIELDS", 1, "a"))
-    with Cluster(3, binary=old_server(8)) as c:
+    with Cluster(3, binary=old_server()) as c:
         c.leader().call("CONFIG", "SET", "notify-keyspace-events", "KEAm")
         new = c.followers()[0]
         assert new.stop() == 0
@@ -114,7 +98,7 @@ def test_numbers_versions_and_replicas_stay_below_level_9():
         assert replies[:4] == [b"19.989999999999998", b"nil", "OK", [0, 0]], replies
         wait_for("the expiry", lambda: new.call("HLEN", "h") == 1)
         assert new.stop() == 0
-        new.binary = old_server(8)
+        new.binary = old_server()
         new.start()
         c.settle()
         c.same_digest()
@@ -123,4 +107,4 @@ def test_numbers_versions_and_replicas_stay_below_level_9():
 if __name__ == "__main__":
     run_tests([test_numbers_versions_and_replicas_stay_below_level_9,
                test_results_are_those_of_redis, test_restore_estimates_what_the_groups_of_an_old_stream_have_read,
-               test_errors_are_counted_by_their_own_word, test_scripts_get_the_old_results_below_level_5])
+               test_errors_are_counted_by_their_own_word])

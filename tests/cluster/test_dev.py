@@ -22,7 +22,6 @@ from shells import Shell
 SERVER = os.path.abspath(HOLDFASTD)
 DEV = [os.path.abspath(HOLDFAST), "dev"]
 SCRIPT = [os.path.join(TOP, "deploy", "cluster")]
-RELEASED = "0462b04"  # its deploy/cluster did all of this itself
 
 
 class Deploy:
@@ -128,36 +127,6 @@ def test_it_does_what_it_says():
         assert not os.path.exists(d.dir)
         d.ok("down")
         d.ok("wipe")
-
-
-def test_it_takes_over_what_the_released_script_made():
-    """While it runs and when it is down; and back: the formats are the same."""
-    with deployed() as d:
-        old = os.path.join(os.path.dirname(d.dir), "deploy")
-        try:
-            text = subprocess.run(["git", "-C", TOP, "show", f"{RELEASED}:deploy/cluster"], capture_output=True)
-        except FileNotFoundError:
-            raise Skip("git is not installed") from None
-        if text.returncode != 0:
-            raise Skip(f"this is no clone with the release {RELEASED}")
-        with open(old, "wb") as f:
-            f.write(text.stdout)
-        d.program = ["bash", old]
-        d.ok("up")
-        assert d.call(1, "SET", "k", "v") == "OK"
-        d.ok("kill", "3")
-        pid = d.pid(1)
-        d.program = DEV
-        assert [d.process(n) for n in (1, 2, 3)] == ["running", "running", "stopped"]
-        d.ok("up")
-        assert d.pid(1) == pid and d.call(3, "GET", "k") == b"v"
-        d.ok("down")
-        d.program = ["bash", old]
-        d.ok("up")
-        assert d.call(2, "GET", "k") == b"v"
-        d.ok("down")
-        d.program = SCRIPT
-        assert "ready: node" in d.ok("up") and d.call(2, "GET", "k") == b"v"
 
 
 def test_it_adds_a_node():

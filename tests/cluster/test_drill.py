@@ -9,9 +9,8 @@ import subprocess
 import tempfile
 
 import tiers
-from harness import HOLDFASTD, Cluster, Load, Node, at, run_tests, tool, wait_for
+from harness import Cluster, Load, Node, at, run_tests, tool, wait_for
 from kafka_wire import Kafka, batch
-from releases import old_server
 from replies import error_of
 from shards import Machine
 from sites import Sites
@@ -182,14 +181,13 @@ def beside(c, minio, archive):
     c.retry("HF.ARCHIVE", "SYNC")
 
 
-def mistakes(binary):
-    with Cluster(1, room=2, binary=binary) as c:
+def test_one_mistake_does_not_reach_production():
+    with Cluster(1, room=2) as c:
         voter, learner = c.nodes[0], c.add("west1", ["--join-as-learner", "yes"], start=False)
         topics = f"{c.dir}/topics"
         learner.start("--topics-dir", topics).wait_ready()
         learner.stop()
         copy = Node(c, 3, "west1", learner.join)
-        copy.binary = HOLDFASTD
         copy_directory(learner.dir, copy.dir)
         pair = f"127.0.0.1:{learner.peer_port}=127.0.0.1:{copy.peer_port}"
 
@@ -217,14 +215,10 @@ def mistakes(binary):
         copy_directory(topics, f"{topics}-copy")
         c.former.append(copy)
         copy.start("--topics-dir", f"{topics}-copy", "--drill", f"{pair},127.0.0.1:1=127.0.0.1:{voter.peer_port}")
-        voter.wait_log("no protocol version in common" if binary else REFUSAL)
+        voter.wait_log(REFUSAL)
         voter.call("SET", "k", "v")
         assert learner.call("GET", "k") == b"v" and roster() == members
         assert copy.alive() and "clone" not in voter.log_text()
-
-
-def test_one_mistake_does_not_reach_production():
-    mistakes(None)
 
 
 def test_a_copy_has_the_password_of_production():
@@ -239,10 +233,6 @@ def test_a_copy_has_the_password_of_production():
         conn = wait_for("the client port", copy.conn)
         assert error_of(conn, "HF.BACKUP", "START", "STALE").startswith("NOAUTH")
         assert conn.call("AUTH", "production") == "OK"
-
-
-def test_release_0_5_0_refuses_a_drill():
-    mistakes(old_server(7))
 
 
 if __name__ == "__main__":

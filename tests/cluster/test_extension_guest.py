@@ -13,7 +13,8 @@ from pathlib import Path
 
 from extension import LIBRARY, PYTHON, Program, environment, link, python, sanitizers, servers, uri
 from harness import HOLDFAST, PATIENCE, SUITE, Cluster, Remote, free_ports, run_tests, server_contains
-from releases import LAST_LEVEL, old_library, old_server, old_tool
+from releases import old_library
+from stored import unpacked
 
 HERE = Path(__file__).resolve().parent
 PUSH = "INSERT INTO hf_commands VALUES (json_array('RPUSH', ?, ?))"
@@ -71,8 +72,8 @@ class App:
     def c_api(self, source, *args, **variables):
         return self.run(PYTHON, "-S", "-c", f"{C_API}if True:{source}", *args, **variables)
 
-    def tool(self, *words, program=HOLDFAST, **variables):
-        return self.run(program, *words, preload=False, **{"HOLDFAST_LINKS": None, **variables})
+    def tool(self, *words, **variables):
+        return self.run(HOLDFAST, *words, preload=False, **{"HOLDFAST_LINKS": None, **variables})
 
     def write(self, name, content, mode=0o644):
         (self.dir / name).parent.mkdir(exist_ok=True)
@@ -389,16 +390,14 @@ def test_a_copy_of_a_link_is_refused():
     assert app.run("sqlite3", "saved.db", query, preload=False).stdout == "7\n"
 
 
-def test_links_are_shared_with_release_0_5_0():
-    app, query = App(), "SELECT n FROM t"
-    app.tool("database", "link", app.name, "before.db", program=old_tool(7))
-    app.run("cp", "before.db", "copied.db")
-    assert app.run("sqlite3", "copied.db", query).stdout == "7\n"
-    app.tool("database", "link", app.name, "new.db")
-    app.tool("database", "link", app.name, "after.db", program=old_tool(7))
-    for library in LIBRARY, old_library(7):
-        for path in "before.db", "copied.db", "new.db", "after.db":
-            assert app.run("sqlite3", path, query, LD_PRELOAD=":".join([*sanitizers(), library])).stdout == "7\n"
+def test_a_link_of_release_0_5_0_works_also_as_a_copy():
+    app = App()
+    call("SQL.DATABASE", "CREATE", "shop", "FROM", app.name)
+    with unpacked("0.5.0/cluster"):
+        for path in "shop.db", "copied.db":
+            shutil.copy("link.db", app.dir / path)
+    for path in "shop.db", "copied.db":
+        assert app.run("sqlite3", path, "SELECT n FROM t").stdout == "7\n"
 
 
 def test_a_writable_link_is_not_replaced_by_its_application():
@@ -602,7 +601,7 @@ def test_commands_with_attached_databases():
 
 
 def test_the_server_and_the_tool_work_under_the_library():
-    for library in LIBRARY, old_library(LAST_LEVEL):
+    for library in LIBRARY, old_library():
         app, preload = App(), ":".join([*sanitizers(), library])
         tool = functools.partial(app.tool, LD_PRELOAD=preload, HOLDFAST_LINKS=app.dir)
         tool("backup", "--out", "all.backup")
@@ -699,11 +698,6 @@ def test_exec_names_the_cause():
     os.remove(app.link)
     assert "database absent" in app.tool("exec", "true", status=1).stderr
     assert not app.tool("exec", "--no-check", "true").stderr and "app.db" not in app.files()
-
-
-def test_exec_refuses_an_old_cluster():
-    with Cluster(1, binary=old_server(6)) as c:
-        assert "upgrade" in App().tool("exec", "--server", servers(c), "true", status=1).stderr
 
 
 def test_exec_refuses_what_cannot_be_preloaded():

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """A database that a program writes through the extension is an ordinary one for the operator: the log, undo, restores,
-tenants, imports, the page at /ui and an upgrade."""
+tenants, imports and the page at /ui."""
 import json
 import os
 import sqlite3
@@ -13,10 +13,9 @@ import tenants
 from archives import Directory, start_archive, wait_archived
 from browser import Page
 from extension import PYTHON, Program, environment, uri
-from harness import HOLDFAST, HOLDFASTD, PATIENCE, Cluster, at, run_tests, wait_for
-from releases import level, old_server
+from harness import HOLDFAST, PATIENCE, Cluster, at, run_tests
 from replies import rows
-from tool_runs import sql, succeed
+from tool_runs import succeed
 
 SHOP = """
     CREATE TABLE orders(id INTEGER PRIMARY KEY AUTOINCREMENT, mail TEXT); CREATE INDEX by_mail ON orders(lower(mail));
@@ -176,31 +175,6 @@ def test_the_file_of_an_application_is_imported_linked_and_used():
                                  env=environment(c, preload=False), capture_output=True, timeout=PATIENCE)
             assert run.stdout == "17 -5 1001 901 ok\n", run
             assert rows(node, "DATABASE", name, COUNT) == [[901]]
-
-
-def test_a_program_can_start_after_a_rolling_upgrade():
-    c = Cluster(3)
-    for node in c.nodes:
-        node.binary = old_server(6)
-    with c, Program(c) as p:
-        sql(c.leader(), SHOP)
-        for node in c.nodes:
-            start = len(p.stderr())
-            try:
-                p.connect()
-                raise AssertionError("a member of the cluster cannot apply pages")
-            except sqlite3.OperationalError:
-                assert "upgrade" in p.stderr()[start:]
-            assert node.stop() == 0
-            node.binary = HOLDFASTD
-            node.start().wait_ready()
-        wait_for("the new level", lambda: all(level(node) >= 7 for node in c.nodes))
-        db = p.connect()
-        for node in c.nodes:
-            db.execute("INSERT INTO orders(mail) VALUES ('new')")
-            assert node.stop() == 0
-            node.start().wait_ready()
-        assert db.value(COUNT) == 1003 and [rows(node, COUNT) for node in c.nodes] == [[[1003]]] * 3
 
 
 if __name__ == "__main__":

@@ -8,7 +8,7 @@ import time
 import restores
 import tenants
 from archives import Directory, start_archive
-from harness import Cluster, at, run_tests, tool, wait_for
+from harness import Cluster, at, only_in_full, run_tests, tool, wait_for
 from hrana_wire import Stream, refusal
 from kafka_clients import COMMIT, HEARTBEAT, JOIN, SYNC, Producer, ask
 from kafka_wire import INIT_PRODUCER_ID, Kafka, batch, encode
@@ -281,8 +281,9 @@ def test_clients_live_through_the_restore_of_a_backup():
         live_through(c, restores.backup)
 
 
-def test_clients_live_through_the_restore_of_a_backup_of_level_5():
-    with single(old_server(5)) as c:
+def test_clients_live_through_the_restore_of_a_backup_of_the_last_release():
+    only_in_full()
+    with single(old_server()) as c:
         live_through(c, restores.backup)
 
 

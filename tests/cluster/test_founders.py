@@ -3,9 +3,8 @@
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_founders.py [part of a test's name ...]"""
 import shutil
 
-from harness import HOLDFASTD, Cluster, run_tests, wait_for
+from harness import Cluster, run_tests, wait_for
 from operations import LONG, wait_role
-from releases import old_server
 
 
 def named(*names, room=0):
@@ -66,20 +65,6 @@ def test_a_name_that_is_not_unique_is_not_recorded():
         assert c.node(3).info("members")["member_spare"] == "1"
         if LONG:  # the leader removes the former member after five seconds
             wait_roles(c, **{"a": "voter", "2": "voter", "extra": "voter", "same": "spare"})
-
-
-def test_names_are_recorded_after_an_upgrade():
-    c = named("a", "b", "c")
-    c.node(1).binary = c.node(3).binary = old_server(5)
-    with c:
-        for node in (c.node(1), c.node(3)):
-            assert [name for name, _ in roles(c)] == ["1", "2", "3"]
-            assert node.stop() == 0
-            node.binary = HOLDFASTD
-            node.start()
-            c.settle()
-        wait_roles(c, a="voter", b="voter", c="voter")
-        c.same_digest()
 
 
 if __name__ == "__main__":

@@ -3,10 +3,9 @@
 import os
 
 from clusters import MIB
-from harness import HOLDFASTD, Cluster, Load, at, only_in_full, run_tests, tool, wait_for
+from harness import Cluster, Load, at, only_in_full, run_tests, tool, wait_for
 from kafka_wire import Kafka
 from logins import ALL, verdicts
-from releases import old_server
 from replies import connect_as, error_if_any, error_of
 from shards import Machines
 from small_disks import fill, on_disks
@@ -239,30 +238,6 @@ def test_deleting_data_brings_back_the_node_with_a_smaller_disk():
                 leader.call("HF.PRODUCE", "t", "VALUE", VALUE)
             leader.call("HF.TOPIC", "DELETE", "t")
             catch_up(c)
-
-
-def test_a_held_upgrade():
-    """A voter of 0.5.0 cannot stop following, but it can be part of the majority."""
-    only_in_full()
-    c = Cluster(3, OPTIONS, binary=old_server(7))
-    leader, new, old = c.nodes
-    with on_disks(c, {new.dir: 200, old.dir: 200}):
-        for node in leader, new:
-            assert node.stop() == 0
-            node.binary = HOLDFASTD
-            node.start().wait_ready()
-        lead(c, leader)
-        filler = fill(old.dir, LOW)
-        wait_for("the refusal", lambda: is_refused(leader))
-        os.unlink(filler)
-        wait_for("writes", lambda: not is_refused(leader))
-        filler = stop(new)
-        assert not is_refused(old)
-        lead(c, old)
-        wait_for("the node to follow", lambda: not is_stopped(new) and is_refused(old))
-        os.unlink(filler)
-        wait_for("writes", lambda: not is_refused(old))
-        catch_up(c)
 
 
 if __name__ == "__main__":

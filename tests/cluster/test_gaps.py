@@ -8,10 +8,11 @@ import subprocess
 
 import restores
 from archives import Directory, start_archive
-from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, ReplyError, at, need_crash_points, run_tests, tool, wait_for
+from harness import (CLEAN, HOLDFAST, PATIENCE, Cluster, ReplyError, at, need_crash_points, only_in_full, run_tests,
+                     tool, wait_for)
 from kafka_clients import JOIN, Producer, ask
 from kafka_wire import Kafka
-from releases import level, old_server
+from releases import old_server
 from replies import as_map
 from shards import Machines, Sharded
 
@@ -183,27 +184,9 @@ def test_a_chosen_gap_from_an_archive():
         assert produce(c.leader(), "t", "c") == 102
 
 
-def test_shards_of_an_earlier_release():
-    c = Sharded(2, voters=1)
-    c.binary = c.nodes[0].binary = old_server(6)
-    with c:
-        for node in c.nodes:
-            assert level(node) == 6
-        node.call("HF.TOPIC", "CREATE", "t", "PARTITIONS", 2)
-        replace = *back_up(c), "t"
-        assert [produce(node, "t", "xx", i) for i in (0, 1)] == [0, 0]
-        run(node, *replace)
-        assert [produce(node, "t", "a", i) for i in (0, 1)] == [2, 2] and consume(node, "t") == "aa"
-        for node in c.nodes:
-            node.kill()
-            recover = "recover", "--dir", node.dir, "--yes"
-            code, _, err = tool(*recover, "--offset-gap", 5)
-            assert code == 1 and "feature level 7" in err, err
-            assert tool(*recover)[0] == 0
-
-
 def test_chosen_gaps_and_counting_across_them():
-    with Cluster(1, binary=old_server(6)) as c:
+    only_in_full()
+    with Cluster(1, binary=old_server()) as c:
         node = c.leader()
         node.call("HF.TOPIC", "CREATE", "two", "PARTITIONS", 2)
         produce(node, "two", "abc")

@@ -7,7 +7,6 @@ import os
 import signal
 
 from harness import Cluster, Load, need_crash_points, run_tests, wait_for
-from releases import old_server
 from replies import error_of
 
 NO_REPAIR = ["--auto-repair", "no"]
@@ -265,26 +264,6 @@ def test_a_single_node_stops_and_keeps_its_file():
         assert code == EXIT_FAILED and "only member" in text and "holdfast restore" in text, text
         assert "--from-peers" not in text
         assert files(node, "*.db") == before
-
-
-def test_a_node_forwards_to_an_old_release_and_heals_from_a_new_one():
-    c = Cluster(3)
-    for node in c.nodes[1:]:
-        node.binary = old_server(4)
-    with c:
-        bad, second = c.node(1), c.node(2)
-        c.leader().call("SET", "key", "value")
-        c.same_digest()
-        destroy_database(bad)
-        bad.start()
-        assert wait_for("an answer", lambda: bad.call("GET", "key")) == b"value"
-        wait_for("the advice", lambda: "upgrade" in bad.http("/readyz")[1])
-        assert second.stop() == 0
-        assert wait_for("a write with its vote", lambda: bad.call("SET", "key", "next"))
-        second.binary = bad.binary
-        second.start()
-        wait_healed(bad)
-        c.same_digest()
 
 
 if __name__ == "__main__":

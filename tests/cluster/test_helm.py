@@ -16,7 +16,7 @@ import sys
 from extension import PYTHON
 from harness import CLEAN, HOLDFASTD, PATIENCE, Skip, run_tests, wait_for
 from kubelet import ZONES, Kubernetes, isolate, programs
-from releases import LAST_LEVEL, RELEASES, TOP, old_server
+from releases import LAST_COMMIT, LAST_LEVEL, TOP, old_server
 from shells import TOOL
 from stores import BUCKET, KEY, SECRET, Minio
 
@@ -130,7 +130,7 @@ class Namespace:
 
 def with_last_release(ns):
     """Its image lacks kubectl here, so the jobs need another one."""
-    ns.cluster.images["holdfast:last"] = programs(old_server(LAST_LEVEL))
+    ns.cluster.images["holdfast:last"] = programs(old_server())
     return {"image": {"tag": "last"}, "hooks": {"image": IMAGE}}
 
 
@@ -352,7 +352,7 @@ def test_the_manifests_replace_those_of_the_last_release():
     folder = os.path.join(TOP, "deploy", "kubernetes")
     with Namespace("manifests") as ns:
         with_last_release(ns)
-        former = ns.run("git", "-C", TOP, "show", f"{RELEASES[LAST_LEVEL]}:deploy/kubernetes/holdfast.yaml")
+        former = ns.run("git", "-C", TOP, "show", f"{LAST_COMMIT}:deploy/kubernetes/holdfast.yaml")
         ns.kubectl("apply", "-f", "-", text=former.replace("holdfast:latest", "holdfast:last"))
         ns.run(f"{folder}/rollout", "-n", ns.name)
         assert ns.run(TOOL, "cli", "--server", f"holdfast-0.holdfast-nodes.{ns.name}.svc:7379", "-a",

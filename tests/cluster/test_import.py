@@ -6,11 +6,9 @@ import os
 import signal
 import subprocess
 
-import releases
 from archives import Directory, moment, start_archive
 from commands_dump import content, stream
 from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, ReplyError, at, need_crash_points, run_tests, tool, wait_for
-from relay import Relay
 from replies import pipeline
 from sources import LIBRARY, fill
 
@@ -167,39 +165,6 @@ def test_flushall_is_undone():
         assert sorted(os.listdir(store.scratch)) == ["archive", "files"]
 
 
-class InterruptingRelay(Relay):
-    """Kills `process` when it has saved its first position. A released tool has no crash points."""
-    process, is_saving = None, False
-
-    def forward(self, conn, is_reply, data):
-        if is_reply and self.is_saving:
-            self.process.kill()
-            return b""
-        self.is_saving |= b"\r\nSET\r\n" in data and b"holdfast:import:at:" in data
-        return data
-
-
-def test_positions_of_release_0_4_0():
-    """This tool resumes them. The earlier one starts over, because it would misread a newer cursor."""
-    old, n = releases.old_tool(6), 3500
-    c = Cluster(1)
-    c.nodes[0].binary = releases.old_server(6)
-    with c:
-        node = c.leader()
-        node.call("MSET", *(word for i in range(n) for word in (i, i)))
-        command = "import", back_up(c), "--json", "--quiet"
-        for first, second in ((old, HOLDFAST), (HOLDFAST, old)):
-            node.call("FLUSHALL")
-            with InterruptingRelay(node.port) as relay:
-                relay.process = subprocess.Popen([first, *command, *at(relay)], env=CLEAN)
-                assert relay.process.wait(4 * PATIENCE) == -signal.SIGKILL and 1 < node.call("DBSIZE") < n
-            done = subprocess.run([second, *command, *at(node)], env=CLEAN, capture_output=True, text=True, check=True,
-                                  timeout=4 * PATIENCE)
-            counts = json.loads(done.stdout)
-            assert ("resuming an" in done.stderr) == (counts["kept"] == 0) == (first == old), done
-            assert counts["imported"] + counts["kept"] == n == node.call("DBSIZE"), counts
-
-
 def test_resume_and_failover():
     need_crash_points()
     n = 3500
@@ -240,5 +205,4 @@ def test_resume_and_failover():
 
 if __name__ == "__main__":
     run_tests([test_keys_of_a_backup, test_other_objects_into_a_younger_cluster, test_flushall_is_undone,
-               test_resume_and_failover,
-               test_positions_of_release_0_4_0])
+               test_resume_and_failover])

@@ -5,7 +5,6 @@ import contextlib
 
 from harness import Cluster, free_ports, only_in_full, run_tests, wait_for
 from kafka_wire import FIND_COORDINATOR, Kafka
-from releases import old_server
 from replies import error_of
 from shards import Machines, Sharded
 
@@ -65,21 +64,6 @@ def test_each_process_keeps_its_own_address():
         c.machine("a").start()
         others = {("127.0.0.1", node.kafka_port) for node in c.nodes if node is not first}
         wait_for_addresses([first, second], others | {("mapped.example", 65535)})
-
-
-def test_members_of_0_4_0_report_it():
-    only_in_full()
-    c = Cluster(3).with_kafka()
-    new, *old = c.nodes
-    for node in old:
-        node.binary = old_server(6)
-    with c:
-        others = {("127.0.0.1", node.kafka_port) for node in old}
-        wait_for_addresses(c.nodes, others | move([new], "mapped.example"))
-        assert new.stop() == 0
-        new.binary = old_server(6)  # which ignores the stored value
-        new.start().wait_ready()
-        wait_for_addresses(c.nodes, others | {("127.0.0.1", new.kafka_port)})
 
 
 def test_the_second_port_and_refusals():

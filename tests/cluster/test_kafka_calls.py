@@ -8,7 +8,6 @@ import time
 from harness import HOLDFASTD, Cluster, run_tests
 from kafka_clients import BROKER, COMMIT, DELETE, DESCRIBE, JOIN, OFFSET_FETCH, SYNC, Producer
 from kafka_wire import API_VERSIONS, FIND_COORDINATOR, INIT_PRODUCER_ID, METADATA, PRODUCE, Kafka, batch, encode
-from releases import old_server
 from replies import as_map
 from tiers import QUICK, create_tiered, produce, wait_states
 
@@ -198,23 +197,6 @@ def test_sizes_omit_the_tier():
         produce(c.node(1), 0, 24)
         wait_states(c.node(1), "remote", "remote", "uploaded")
         assert abs(3 * sizes(Kafka(c.node(1).kafka_port))["t"][0] - stored(c.node(1), "t")[0]) < 100
-
-
-def test_only_the_deletion_of_offsets_waits_for_the_upgrade():
-    c = Cluster(3, binary=old_server(5)).with_kafka()
-    c.node(1).binary = HOLDFASTD
-    c.node(1).extra += ["--no-leader-timeout", "1000"]
-    with c:
-        c.prevent_elections()
-        k, producer = Kafka(c.node(1).kafka_port), Producer(c.leader(), "x")
-        c.leader().call("HF.TOPIC", "CREATE", "t")
-        assert producer.init() == 0 and producer.add(("t", [0])) == [0] and producer.produce(b"v") == 0
-        commit(k, "g", ("t", 0))
-        assert sizes(k) == {"t": stored(c.leader(), "t")} and producers(k, "t", 0) == {producer.id: (0, 0, 0)}
-        assert k.ask(TRANSACTIONS, 0, ["x"])[1][0][2] == "Ongoing" and reassign(k, "t", (0, [1])) == [0]
-        assert k.ask(69, 1, ["g"], False)[1][0][0] == 69  # ConsumerGroupDescribe: GROUP_ID_NOT_FOUND
-        assert k.ask(44, 1, [(32, "g", [])], False)[1][0][0] == 42  # a group's settings: INVALID_REQUEST
-        assert delete_offsets(k, "g", ("t", 0)) == UNSUPPORTED and committed(k, "g") == {("t", 0)}
 
 
 if __name__ == "__main__":

@@ -12,11 +12,10 @@ import subprocess
 import threading
 
 from clusters import ShimCluster
-from harness import Cluster, ReplyError, Skip, free_ports, run_tests, wait_for
+from harness import Cluster, Skip, free_ports, run_tests, wait_for
 from kafka_clients import CLUSTER, Producer
-from kafka_wire import FETCH, LAYOUTS, METADATA, Kafka, batch, encode, records_of, request
+from kafka_wire import FETCH, LAYOUTS, METADATA, Kafka, encode, records_of, request
 from relay import Relays
-from releases import old_server
 
 HERE, NO_SESSION = -1, 70
 Fetched = collections.namedtuple("Fetched", "error session partition_error end aborted preferred records")
@@ -280,26 +279,6 @@ def test_librdkafka_returns_from_a_follower_that_fails():
             other.kill()
             second.wait_served_by(leader)
             assert route(leader, zone(other)) == HERE
-
-
-def test_a_node_of_an_earlier_release_is_not_chosen():
-    c = in_zones(Cluster(3))
-    leader, new, old = c.nodes
-    old.binary = old_server(5)
-    with c:
-        transfer(c.prevent_elections(), leader)
-        Kafka(leader.kafka_port).metadata("t", create=True)
-        assert Kafka(leader.kafka_port).produce("t", 0, batch([b"v"])) == (0, 0)
-        wait_usable(leader, new)
-        assert route(leader, zone(old)) == HERE
-        try:
-            leader.call("CONFIG", "SET", "kafka-spread-consumers", "yes")
-            assert False
-        except ReplyError as e:
-            assert "feature level 5 and needs 6" in str(e), e
-        transfer(c, old)
-        assert route(old, zone(new)) == HERE
-        assert records_of(wait_for("the record", lambda: fetch_once(new.kafka_port, zone(new)).records))[0][2] == b"v"
 
 
 if __name__ == "__main__":

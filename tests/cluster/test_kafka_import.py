@@ -22,7 +22,6 @@ from kafka_mock import MockCluster
 from kafka_wire import Kafka, batch, batch_at, crc32c
 from manual import check
 from relay import Relay
-from releases import old_server
 from replies import as_raw_map
 
 FETCH, OFFSET_COMMIT, JOIN_GROUP, LEAVE_GROUP, INIT_PRODUCER_ID, ADD_PARTITIONS, END_TXN = 1, 8, 11, 13, 22, 24, 26
@@ -408,24 +407,6 @@ def test_a_move_keeps_the_topics_that_it_has_opened():
     target.call("HF.TOPIC", "ALTER", "o.first", "RESET", "import.source")
     move(*args, "--replace", "--topic", "o.first")
     assert ranges(target, "o.first") == [(0, 1)]
-
-
-def test_a_move_in_stages_to_a_cluster_that_cannot_record_it():
-    source = pair()[0]
-    append(source, "p.first", "moved")
-    append(source, "p.last", "moved")
-    c = Cluster(3).with_kafka()
-    c.node(3).binary = old_server(6)
-    with c:
-        c.prevent_elections()
-        args = (address(source), c.node(1))
-        with following(*args, "--topic", "p.*", "--replace") as follower:
-            assert "cannot record the move below feature level 7" in follower.text()
-            move(*args, "--cut-over", "--topic", "p.first")
-        append(c.node(1), "p.first", "new")
-        assert "may have opened them" in move(*args, "--follow", "--topic", "p.*", "--replace", code=1)
-        assert ranges(c.node(1), "p.first") == [(0, 2)]
-        assert all("import.source" not in settings(c.node(i), "p.last") for i in (1, 2, 3))
 
 
 def test_compacted_topics_that_change_during_an_interruption():

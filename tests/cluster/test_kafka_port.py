@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""The port for Kafka's clients: versions, addresses, invalid requests, limits, TLS, a node that is cut off, a full disk
-and an upgrade. Real clients are in tests/clients/test_kafka.py.
+"""The port for Kafka's clients: versions, addresses, invalid requests, limits, TLS, a node that is cut off, and a full
+disk. Real clients are in tests/clients/test_kafka.py.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_kafka_port.py [part of a test's name ...]"""
 import contextlib
 import os
@@ -8,15 +8,13 @@ import random
 import select
 import socket
 import struct
-from concurrent.futures import ThreadPoolExecutor
 
 import certificates
 from clusters import ShimCluster
-from harness import HOLDFASTD, Cluster, free_ports, run_tests, wait_for
+from harness import Cluster, free_ports, run_tests, wait_for
 from kafka_wire import (API_VERSIONS, FETCH, FIND_COORDINATOR, INIT_PRODUCER_ID, LAYOUTS, METADATA, PRODUCE, Kafka,
                         batch, encode, fields_of, frame, request)
 from relay import Relays
-from releases import old_server
 
 LIST_OFFSETS, OFFSET_COMMIT, OFFSET_FETCH, JOIN_GROUP, DESCRIBE_GROUPS = 2, 8, 9, 11, 15
 DELETE_TOPICS, DELETE_RECORDS, GROUP_HEARTBEAT = 20, 21, 68
@@ -358,31 +356,6 @@ def test_a_full_disk_refuses_appends_and_lets_the_rest_pass():
         assert kafka.ask(DELETE_TOPICS, 0, ["u"], 1000) == ([("u", 0)],)
         node.rules()
         wait_for("space", lambda: kafka.produce("t", 0, batch([b"c"], producer, 0, 2)) == (0, 2))
-
-
-def test_topics_begin_when_the_last_node_is_upgraded():
-    with Cluster(3, binary=old_server(4)) as c:
-        c.leader().call("SET", "k", "v")
-        for node in c.nodes:
-            if node is c.nodes[-1]:
-                with ThreadPoolExecutor() as pool:  # each request waits for the level until no-leader-timeout
-                    listed = pool.submit(metadata, c.node(1))
-                    created = pool.submit(metadata, c.node(2), "t", create=True)
-                    joined = pool.submit(Kafka(c.node(2).kafka_port).ask, 68, 1, "g", "m", 0, None, None, 1000, ["t"],
-                                         None, None, [])
-                    assert Kafka(c.node(1).kafka_port).produce("t", 0, batch([b"early"])) == (NOT_LEADER, -1)
-                    assert listed.result()[2] == {} and created.result()[2] == {"t": (NO_LEADER, [])}
-                    assert joined.result()[1] == 15  # COORDINATOR_NOT_AVAILABLE
-            c.same_digest()
-            assert node.stop() == 0
-            node.binary = HOLDFASTD
-            node.add_kafka().start()
-            c.settle()
-        for i, node in enumerate(c.nodes):
-            assert metadata(node, "t", create=True)[::2] == (addresses(c.nodes), {"t": (0, [c.leader().number])})
-            assert Kafka(node.kafka_port).produce("t", 0, batch([b"v"])) == (0, i)
-            assert node.call("GET", "k") == b"v"
-        c.same_digest()
 
 
 if __name__ == "__main__":

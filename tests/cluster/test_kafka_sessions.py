@@ -17,7 +17,6 @@ from kafka_clients import Login, Producer
 from kafka_wire import FETCH, Kafka
 from operations import SMALL
 from relay import Relays
-from releases import old_server
 from tenants import password_of
 
 OUT_OF_RANGE, NO_TOPIC, NOT_LEADER, DENIED = 1, 3, 6, 29
@@ -363,16 +362,6 @@ def test_a_session_agrees_with_full_fetches_on_every_node():
         compare_at_random(c.prevent_elections(), 200)
         check_redirection(c.leader(), c.followers()[0])
         check_stalled_follower(c.leader(), c.followers()[0])
-
-
-def test_sessions_under_a_leader_of_the_previous_release():
-    with Cluster(3, binary=old_server(5), extra=["--read-wait", "0"]).with_kafka() as c:  # forwards if it lags
-        c.prevent_elections()
-        node = c.followers()[0]
-        assert node.stop() == 0
-        node.binary = HOLDFASTD
-        node.start().wait_ready()
-        compare_at_random(c, 40)
 
 
 def test_a_follower_that_was_cut_off():

@@ -7,10 +7,9 @@ import struct
 import tempfile
 
 from clusters import Audited
-from harness import HOLDFASTD, Cluster, ReplyError, at, run_tests, tool, wait_for
+from harness import HOLDFASTD, Cluster, at, run_tests, tool, wait_for
 from kafka_clients import ALTER, BROKER, DELETE, DESCRIBE, GROW, MECHANISMS, Login, Refused, create, new
 from kafka_wire import INIT_PRODUCER_ID, Kafka, batch
-from releases import old_server
 
 JOIN_GROUP, DESCRIBE_ACLS, CREATE_ACLS, DELETE_ACLS = 11, 29, 30, 31
 DESCRIBE_QUOTAS, ALTER_QUOTAS, DESCRIBE_SCRAM, ALTER_SCRAM = 48, 49, 50, 51
@@ -288,32 +287,6 @@ def test_quotas_are_the_rates_of_a_user():
         assert alter_quotas(k, "ann", producer_byte_rate=None) == 0 and rates() == [b"byte-rate=3000"]
         assert alter_quotas(k, "ann", consumer_byte_rate=None) == 0 and rates() == []
         k.close()
-
-
-def test_below_level_6_users_are_described_but_not_changed():
-    c = Cluster(2).with_kafka()
-    old, node = c.nodes
-    old.binary = old_server(5)
-    with c:
-        c.leader().call("ACL", "SETUSER", "ann", "on", ">pw", "%R~topic:t")
-        for leader in (old, node):
-            wait_for(f"node {leader.number} to lead",
-                     lambda: c.leader() is leader or tool("transfer", leader.number, *at(leader))[0] == 0)
-            c.settle()
-            k = Kafka(node.kafka_port)
-            assert listed(k, acls_of("ann")) == [acl("ann", TOPIC, "t", SEE)] and quotas(k) == {}
-            assert credentials(k) == {"ann": [(1, 4096), (2, 4096)]} and accepted(node, "ann", "pw") == MECHANISMS
-            assert grant(k, acl("ann", TOPIC, "t", READ)) == [UNSUPPORTED]
-            if leader is node:  # with the older one, each change first waits for a leader that knows it
-                assert k.ask(DELETE_ACLS, 3, [acls_of("ann")])[1][0][0] == UNSUPPORTED
-                assert alter_scram(k, credential("ann", 1, "x")) == {"ann": UNSUPPORTED}
-                assert alter_quotas(k, "ann", request_rate=1) == UNSUPPORTED
-            k.close()
-        try:
-            node.call("ACL", "SETUSER", "ann", "kafka:topic:t=read")
-            raise AssertionError("a rule was stored that the older member does not know")
-        except ReplyError as e:
-            assert "needs feature level 6" in str(e)
 
 
 def test_edits_keep_a_user_in_its_tenant():

@@ -105,7 +105,7 @@ def losses(node):
 def test_the_rule_begins_when_the_upgrade_is_finalized():
     c = Cluster(1).with_kafka()
     node = c.node(1)
-    c.binary = node.binary = old_server(LAST_LEVEL)
+    c.binary = node.binary = old_server()
     with c:
         wait_for("the level of the release", lambda: level(node) == LAST_LEVEL)
         prepare(node)

@@ -13,8 +13,8 @@ import textwrap
 
 from api_server import ApiServer
 from clusters import MIB, ShimCluster
-from harness import PATIENCE, Skip, run_tests, wait_for
-from releases import TOP, old_server
+from harness import PATIENCE, run_tests, wait_for
+from releases import TOP
 from replies import outcome
 from shells import machines
 
@@ -22,15 +22,9 @@ FOLDER = os.path.join(TOP, "deploy", "kubernetes")
 DOMAIN = "holdfast-nodes.shop.svc"
 
 
-def manifest(commit=None, name="holdfast.yaml"):
-    if commit is None:
-        with open(os.path.join(FOLDER, name), encoding="utf-8") as f:
-            return f.read()
-    p = subprocess.run(["git", "show", f"{commit}:deploy/kubernetes/holdfast.yaml"], cwd=TOP, capture_output=True,
-                       text=True, check=False)
-    if p.returncode != 0:
-        raise Skip(f"the history does not have {commit}")
-    return p.stdout
+def manifest(name="holdfast.yaml"):
+    with open(os.path.join(FOLDER, name), encoding="utf-8") as f:
+        return f.read()
 
 
 def probe(name="holdfast.yaml"):
@@ -55,9 +49,9 @@ class Pods:
     def stop(self, i):
         self.shell.run(f"ssh {self.ADDRESSES[i]} systemctl stop holdfast")
 
-    def start(self, i, text=None, server="holdfastd", name="holdfast"):
+    def start(self, i, text=None, name="holdfast"):
         script = textwrap.dedent(re.search(r"\n( +)args:\n +- \|\n(.*?)\n\1env:", text or manifest(), re.S)[2])
-        script = "echo $$ >/var/lib/pid\n" + script.replace("/data", "data").replace("holdfastd", server)
+        script = "echo $$ >/var/lib/pid\n" + script.replace("/data", "data")
         env = f"HOSTNAME={name}-{i} POD_NAMESPACE=shop HOLDFAST_PEER_SECRET=of-all-nodes-and-nobody-else " \
             f"HOLDFAST_REQUIREPASS=secret NODE_NAME=host{i % 3}.{'x' * 70}"
         home = f"machines/{self.ADDRESSES[i]}"
@@ -139,20 +133,6 @@ def test_pods_with_new_volumes_join_again():
         members = shell.run("holdfast member list --server 10.0.0.4:7379").splitlines()[1:]
         assert [line.split()[:3] for line in members] == [
             ["2", "2", "voter"], ["3", "3", "voter"], ["5", "1", "voter"], ["6", "holdfast-3", "voter"]], members
-
-
-def test_pods_of_the_former_release_get_their_new_names():
-    former, server = manifest("6cce441"), old_server(4)
-    with machines(*Pods.ADDRESSES[:3]) as shell:
-        pods = Pods(shell)
-        for i in range(3):
-            pods.start(i, former, os.path.abspath(server))
-        pods.wait_ready(0, 1, 2)
-        for i in (2, 1, 0):
-            assert shell.run("holdfast cli --raw INCR restarts") == str(3 - i)
-            pods.start(i)
-            pods.wait_ready(0, 1, 2)
-        wait_for("the new names", lambda: shell.run("holdfast member list").count(DOMAIN) == 6)
 
 
 def test_pods_stay_ready_when_disk_space_is_low():
@@ -284,24 +264,11 @@ def check_rollout_with_shards(ns):
             ns.report(name, True)
 
 
-def check_upgrade_of_the_manifest(ns, *how):
-    ns.kubectl("apply", *how, "-f", "-", text=manifest("6cce441"))
-    pods = ns.start(1, 2)
-    if how:  # server-side apply does not remove a field that the API server has filled in
-        ns.kubectl("patch", "statefulset", "holdfast", "-p",
-                   '{"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": null}}}')
-    for _ in range(2):
-        ns.kubectl("apply", *how, "-k", FOLDER)
-    assert ns.settle(2) == pods
-
-
 def test_rollouts_keep_the_majority():
     with ApiServer() as server:
         check_rollout_with_a_pod_down(Namespace(server, "one-down"))
         check_rollout_without_a_majority(Namespace(server, "two-down"))
         check_rollout_with_shards(Namespace(server, "shards"))
-        check_upgrade_of_the_manifest(Namespace(server, "client-side"))
-        check_upgrade_of_the_manifest(Namespace(server, "server-side"), "--server-side")
 
 
 if __name__ == "__main__":

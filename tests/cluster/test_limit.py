@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
-"""maxmemory without eviction: the size, the OOM error, and values from an earlier release.
+"""maxmemory without eviction: the size and the OOM error.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_limit.py [part of a test's name ...]"""
-from harness import HOLDFASTD, Cluster, ReplyError, at, run_tests, tool, wait_for
-from releases import old_server
+from harness import Cluster, ReplyError, run_tests
 from replies import error_of
 
 OOM = "OOM command not allowed when used memory > 'maxmemory'."
@@ -89,39 +88,6 @@ def test_noeviction_refuses_only_what_adds_data():
         assert error_of(c.leader(c.up()).conn(), "SET", "new", "v") == OOM
         assert conn.call("DEL", *(f"key:{i}" for i in range(50))) == 50
         assert conn.call("HF.ONCE", session, 1, "SET", "new", "v") == "OK"
-
-
-def test_values_of_an_earlier_release_have_no_effect():
-    with Cluster(2, binary=old_server(4)) as c:
-        first, second = c.nodes
-        for node in c.nodes:
-            assert node.call("CONFIG", "SET", "maxmemory", 1000, "maxmemory-policy", "allkeys-lru") == "OK"
-        assert fill(first, 600) == 600
-
-        def upgrade(node):
-            node.stop()
-            node.binary, node.env = HOLDFASTD, {"HOLDFAST_MAXMEMORY_SAMPLES": "7"}
-            node.start()
-            c.settle()
-
-        def warning():
-            return first.info()["raft_warning"]
-
-        upgrade(first)
-        assert "needs 5" in error_of(first.conn(), "CONFIG", "SET", "maxmemory", 1000)
-        upgrade(second)
-        wait_for("the size", lambda: all(n.info("memory")["used_memory_dataset_partial"] == "0" for n in c.nodes))
-        assert size(first) == size(second) == sum(48 + len(f"key:{i}") + 1000 for i in range(600))
-        assert first.call("SET", "new", "v") == "OK" and first.call("CONFIG", "GET", "maxmemory")[1] == b"0"
-        text = "the stored maxmemory has no effect; set it again with CONFIG SET"
-        first.wait_log(text)
-        assert text in tool("status", *at(first))[1]
-
-        assert first.call("CONFIG", "SET", "maxmemory", 1000) == "OK"  # the old policy stays without effect
-        assert error_of(first.conn(), "SET", "new", "v") == OOM and first.call("DBSIZE") == 601
-        assert warning().startswith("the stored maxmemory-policy has no effect")
-        assert first.call("CONFIG", "SET", "maxmemory-policy", "noeviction") == "OK"
-        assert warning().startswith("HOLDFAST_MAXMEMORY_SAMPLES has no effect")
 
 
 if __name__ == "__main__":

@@ -6,9 +6,8 @@ import subprocess
 
 import certificates
 from harness import CLEAN, HOLDFASTD, PATIENCE, Cluster, Remote, free_ports, run_tests, wait_for
-from releases import old_server
+from releases import LAST_LEVEL, old_server
 
-OPEN_LEVEL = 8  # of the last release without protected mode
 REFUSED = 78
 
 
@@ -34,7 +33,7 @@ def expect(node, code, *texts, options=()):
 @contextlib.contextmanager
 def started(*options, room=0):
     """For a node that the harness cannot reach at its usual ports."""
-    c = Cluster(1, options, room=room, binary=old_server(OPEN_LEVEL))
+    c = Cluster(1, options, room=room, binary=old_server())
     with contextlib.ExitStack() as stack:
         stack.push(c)
         stack.callback(c.node(1).stop)
@@ -42,7 +41,7 @@ def started(*options, room=0):
 
 
 def test_clients_without_a_password():
-    with Cluster(1, exposed(), binary=old_server(OPEN_LEVEL)) as c:
+    with Cluster(1, exposed(), binary=old_server()) as c:
         node = c.node(1)
         said = expect(node, REFUSED, "would refuse clients that connect from other machines without a password")
         assert "CONFIG SET cluster-requirepass" in said and "protected-mode no" in said
@@ -63,7 +62,7 @@ def test_clients_without_a_password():
 
 
 def test_no_node_answers():
-    with Cluster(1, exposed(), binary=old_server(OPEN_LEVEL)) as c:
+    with Cluster(1, exposed(), binary=old_server()) as c:
         node = c.node(1)
         doubts = "no running node can be asked", "if the cluster has tenants", "if the cluster has a password"
         node.pause()
@@ -84,7 +83,7 @@ def test_this_release_locks_nobody_out():
 
 
 def test_tenants_beside_an_open_root():
-    with Cluster(1, exposed(), binary=old_server(OPEN_LEVEL)) as c:
+    with Cluster(1, exposed(), binary=old_server()) as c:
         node = c.node(1)
         node.call("HF.TENANT", "CREATE", "acme", "secret")
         wait_for("the gauge", lambda: node.counter("tenants") == 1)
@@ -102,7 +101,7 @@ def test_only_ports_with_tls():
         def connect():
             return certificates.SecureConn(port, "alice")
 
-        wait_for("the level", lambda: f"feature_level:{OPEN_LEVEL}".encode() in connect().call("INFO", "members"))
+        wait_for("the level", lambda: f"feature_level:{LAST_LEVEL}".encode() in connect().call("INFO", "members"))
         expect(node, 0)
         connect().call("HF.TENANT", "CREATE", "acme", "secret")
         wait_for("the gauge", lambda: check(node)[0] != 0)

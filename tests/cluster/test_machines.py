@@ -5,9 +5,9 @@ import json
 import re
 import shlex
 
-from harness import run_tests, wait_for
+from harness import only_in_full, run_tests, wait_for
 from operator_shell import Operator, blocks
-from releases import NEW_LEVEL, old_server, old_tool
+from releases import NEW_LEVEL, old_tool
 from shells import machines, pasted
 
 A, B, C, D, E, F = (f"10.0.0.{i}" for i in range(1, 7))
@@ -73,7 +73,8 @@ def test_check_compact_and_empty_disks_with_tls():
 
 def test_machines_of_the_last_release():
     """They have only the settings and certificates that its holdfast setup wrote."""
-    setup = old_tool(4)
+    only_in_full()
+    setup = old_tool()
     with machines(A, B, C) as shell:
         you = Operator(shell)
         you.setup(f"{shlex.quote(setup)} setup --tls {A} {B} rome={C}")
@@ -228,7 +229,7 @@ def test_install_revives_no_password_and_a_restore_installs_its_own():
 
 
 def test_a_forgotten_tls_option_is_reported():
-    server = old_server(4)
+    only_in_full()
     with machines(A) as shell:
         you = Operator(shell)
         you.setup(f"holdfast setup {A} --tls")
@@ -240,15 +241,6 @@ def test_a_forgotten_tls_option_is_reported():
         you.on(A, "sed -i /^tls-auth-clients/d /etc/holdfast.conf\nsystemctl restart holdfast")
         wait_for("the node's certificate to be accepted", lambda: you.attempt(A, "holdfast cli PING") == "PONG")
         assert "PONG" not in you.attempt(A, f"holdfast cli --tls --insecure -h {A} PING")
-
-        # The last release, like Redis, only closes the connection or waits.
-        shell.run(f"unset ${{!HOLDFAST_*}}; {shlex.quote(server)} --tls-port 7443 --tls-auth-clients no "
-                  "--tls-cert-file holdfast-setup/node1/node.crt --tls-key-file holdfast-setup/node1/node.key "
-                  ">old.log 2>&1 &")
-        wait_for("the old server", lambda: shell.run("holdfast cli -p 7379 PING") == "PONG")
-        for password in "", "-a secret":
-            assert "connect with --tls" in shell.run(f"holdfast cli -p 7443 {password} PING")
-        assert "connect without --tls" in shell.run("holdfast cli -p 7379 --tls --timeout 500 PING")
 
 
 if __name__ == "__main__":

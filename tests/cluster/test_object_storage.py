@@ -6,13 +6,15 @@ import contextlib
 import json
 import os
 import re
+import shutil
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import tiers
 from archives import Bucket, Directory, Store, start_archive, status, take_base, wait_archived
 from harness import Cluster, Node, Skip, at, run_tests, tool, wait_for
-from releases import old_server
 from replies import error_of
+from stored import cluster_here, unpacked
 from stores import BUCKET, KEY, ROLE, SECRET, Cloud
 
 PREFIX = "env=a+b"
@@ -329,40 +331,37 @@ def test_a_node_with_a_key_refuses_an_archive_without_encryption():
 
 
 def test_the_archive_of_release_0_3_is_recognized_and_then_recorded():
-    with Encrypted() as store:
-        store.url, c = f"s3://{BUCKET}/old", Cluster(1, extra=store.node_options)
-        node, binary = c.node(1), c.node(1).binary
-        node.binary = old_server(5)
-        with c:
-            node.call("CONFIG", "SET", "archive", store.url)
-            wait_archived(c)
-            node.stop()
+    with unpacked("0.3.0/bucket"), Encrypted() as store:
+        store.url = f"s3://{BUCKET}/old"
+        shutil.copy("key", store.tool_options[-1])
+        store.cloud.objects.update({str(path.relative_to("objects")): path.read_bytes()
+                                    for path in Path("objects").rglob("*") if path.is_file()})
+        with Cluster(0, room=1) as trial:  # a restored cluster begins a history of its own
+            copy = Node(trial, 1, extra=store.node_options)
+            copy.is_alone = True
+            trial.nodes.append(copy)
+            store.run("restore", store.url, "--dir", copy.dir, "--peer-address", f"127.0.0.1:{copy.peer_port}",
+                      "--keep-archive")
+            names = store.cloud.names()
+            copy.start("--archive-key-file", "").wait_ready()
+            expect_refusal(copy, "does not match any history")
+            assert store.cloud.names() == names
+            restart(copy)
+            wait_archived(trial)
 
-            with Cluster(0, room=1) as trial:  # a restored cluster begins a history of its own
-                copy = Node(trial, 1, extra=store.node_options)
-                copy.is_alone = True
-                trial.nodes.append(copy)
-                store.run("restore", store.url, "--dir", copy.dir, "--peer-address", f"127.0.0.1:{copy.peer_port}",
-                          "--keep-archive")
-                names = store.cloud.names()
-                copy.start("--archive-key-file", "").wait_ready()
-                expect_refusal(copy, "does not match any history")
-                assert store.cloud.names() == names
-                restart(copy)
-                wait_archived(trial)
-
-            node.binary = binary
-            node.start("--archive-endpoint", store.other.endpoint)
-            c.settle()
-            expect_refusal(node, "finds no history")
-            restart(node, "--archive-key-file", "")
-            expect_refusal(node, "is encrypted")
-            restart(node)
-            wait_for("the record", lambda: status(node)["endpoint"] == store.cloud.endpoint)
-            n_requests = len(store.other.requests)
-            restart(node, "--archive-endpoint", store.other.endpoint)
-            expect_refusal(node, f"the archive is at {store.cloud.endpoint}")
-            assert len(store.other.requests) == n_requests and not store.other.names()
+        c = store.push(cluster_here(1, store.node_options))
+        node, = c.nodes
+        node.start("--archive-endpoint", store.other.endpoint)
+        c.settle()
+        expect_refusal(node, "finds no history")
+        restart(node, "--archive-key-file", "")
+        expect_refusal(node, "is encrypted")
+        restart(node)
+        wait_for("the record", lambda: status(node)["endpoint"] == store.cloud.endpoint)
+        n_requests = len(store.other.requests)
+        restart(node, "--archive-endpoint", store.other.endpoint)
+        expect_refusal(node, f"the archive is at {store.cloud.endpoint}")
+        assert len(store.other.requests) == n_requests and not store.other.names()
 
 
 if __name__ == "__main__":

@@ -11,10 +11,9 @@ import certificates
 import tenants
 from failovers import (PATIENT, Counter, Script, Writing, by_label, counters, fail_over, faults, frozen,
                        isolated, killed, verify)
-from harness import HOLDFASTD, PATIENCE, Cluster, ReplyError, Skip, free_ports, only_in_full, run_tests, wait_for
+from harness import PATIENCE, Cluster, ReplyError, Skip, free_ports, only_in_full, run_tests, wait_for
 from hrana_wire import Stream
 from relay import Relays
-from releases import finalize, level, old_server
 from replies import outcome
 from shards import Sharded
 
@@ -255,45 +254,6 @@ def test_the_leaders_of_three_shards():
 
 def slow_a_hundred_leaders_of_three_shards():
     leaders_of_shards_fail(100)
-
-
-class Doubting(Counter):
-    """Accepts UNKNOWN, after which the write may have run once."""
-    n_open = 0
-
-    def step(self, conn):
-        reply, = self.exchange(conn, ("INCR", self.key))
-        if self.is_error(reply):
-            self.n_open += 1
-        else:
-            assert self.value < reply <= self.value + 1 + self.n_open, f"{self.key}: {reply} follows {self.value}"
-            self.value, self.n_open = reply, 0
-
-
-def test_a_held_upgrade():
-    """Beside 0.5.0, a write runs at most once. Its outcome is known from feature level 8 on."""
-    only_in_full()
-
-    def upgrade(node):
-        assert node.stop() == 0
-        node.binary = HOLDFASTD
-        node.start().wait_ready()
-
-    with relayed(Cluster(3, PATIENT, binary=old_server(7))) as (c, relays):
-        doubting = counters(20, [Doubting], tolerated=["UNKNOWN"])
-        for node in c.nodes:
-            upgrade(node)
-            at_followers(c, relays, doubting)
-            assert {level(node) for node in c.nodes} == {7}
-        assert {cause for node in c.nodes for cause in by_label(node, "unknown_replies_total")} == {"level"}
-
-        clients = counters(20)
-        with Writing(clients, c.nodes) as writing:
-            writing.wait_progress()
-            finalize(c.nodes)
-            writing.wait_progress()
-        at_followers(c, relays, clients)
-        verify(clients + doubting, c.leader().conn())
 
 
 if __name__ == "__main__":

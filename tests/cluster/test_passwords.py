@@ -10,10 +10,9 @@ import shutil
 import tempfile
 import urllib.request
 
-from harness import HOLDFASTD, PATIENCE, Cluster, Node, at, run_tests, wait_for
+from harness import PATIENCE, Cluster, Node, at, run_tests, wait_for
 from operations import SMALL, cut_journals
 from passwords import OLD, accepts, digest, is_open, restart, shown, valid
-from releases import old_server
 from replies import connect_as, outcome
 from shards import Sharded
 from tool_runs import succeed
@@ -256,27 +255,6 @@ def test_followers_refuse_a_revoked_password_at_once():
             for conn in followers:
                 reply = wait_for("a follower to apply the revocation", lambda: verdict(conn, i))
                 assert reply.startswith("WRONGPASS"), reply
-
-
-def test_below_level_5_a_revocation_is_refused():
-    c = Cluster(3, extra=OLD)
-    c.nodes[2].binary = old_server(4)
-    with c:
-        conn = connect_as(c.nodes[0], "old")
-        for rule in ("resetpass", "<old", "reset", "nopass"):
-            assert "needs feature level 5" in outcome(conn, "ACL", "SETUSER", "default", rule)
-        for rules in ([">other"], ["<other"], [">other"]):
-            assert conn.call("ACL", "SETUSER", "default", *rules) == "OK"
-        # The old release still returns OK, and the new one applies that entry as the old one does.
-        assert connect_as(c.nodes[2], "old").call("ACL", "SETUSER", "default", "resetpass") == "OK"
-        assert accepts(c.nodes[0], "old") and not accepts(c.nodes[0], "other")
-        wait_for("equal states", lambda: len({connect_as(n, "old").call("DEBUG", "DIGEST") for n in c.nodes}) == 1)
-        c.nodes[2].stop()
-        c.nodes[2].binary = HOLDFASTD
-        c.nodes[2].start()
-        c.settle(password="old")
-        assert conn.call("ACL", "SETUSER", "default", "resetpass", ">new") == "OK"
-        assert not any(accepts(node, "old") for node in c.nodes)
 
 
 def run_in_page(node, *words):

@@ -8,7 +8,7 @@ import tempfile
 
 from harness import HOLDFASTD, Cluster, at, run_tests, wait_for
 from passwords import OLD, accepts, digest, is_open, restart, shown, valid
-from releases import LAST_LEVEL, old_server
+from releases import old_server
 from replies import connect_as, outcome
 from shards import Sharded
 from tool_runs import succeed
@@ -19,7 +19,7 @@ REVOKED = "the requirepass of this node was revoked"
 @contextlib.contextmanager
 def held(c):
     """The last release forms this cluster, and this one runs it."""
-    c.binary = old_server(LAST_LEVEL)
+    c.binary = old_server()
     for node in c.nodes:
         node.binary = c.binary
     with c:

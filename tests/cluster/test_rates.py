@@ -7,12 +7,10 @@ import os
 import pathlib
 
 from browser import Page
-from harness import HOLDFASTD, Cluster, at, run_tests, tool, wait_for
+from harness import Cluster, at, run_tests, tool, wait_for
 from hrana_wire import Stream
 from kafka_clients import HEARTBEAT, Login, fetch_values, offsets_of
 from kafka_wire import FETCH, PRODUCE, batch
-from releases import AUTOMATIC_LEVEL, level, old_server
-from replies import error_of
 
 BULK = b"x" * 20000
 LIMITED = "user app on nopass sanitize-payload request-rate=1000 byte-rate=1048576 ~* resetchannels +@all"
@@ -49,12 +47,6 @@ def text(value):
 
 def users(node):
     return [text(line) for line in node.call("ACL", "LIST")]
-
-
-def lead(c, node):
-    wait_for(f"node {node.number} to lead",
-             lambda: c.leader() is node or tool("transfer", node.number, *at(node))[0] == 0)
-    c.settle()
 
 
 def test_all_ports_of_a_node_share_the_limit():
@@ -139,28 +131,6 @@ def test_limits_survive_the_acl_file_and_a_restore():
         node.dir, node.is_alone, node.extra = os.path.join(c.dir, "restored"), True, []
         assert tool("restore", backup, "--dir", node.dir, "--peer-address", f"127.0.0.1:{node.peer_port}")[0] == 0
         assert LIMITED in users(node.start().wait_ready())
-
-
-def test_limits_are_refused_until_all_members_are_upgraded():
-    c = Cluster(2)
-    old, new = c.nodes
-    acl = pathlib.Path(c.dir, "users.acl")
-    acl.write_text("user default on nopass ~* &* +@all\n")
-    old.binary = old_server(5)
-    new.extra += ["--aclfile", str(acl)]
-    with c:
-        acl.write_text(LIMITED + "\n")
-        lead(c, new)
-        assert "needs feature level 6" in error_of(new, "ACL", "SETUSER", "app", "request-rate=0")
-        lead(c, old)  # which would store the file's text without understanding it
-        assert "needs feature level 6" in error_of(new, "ACL", "LOAD")
-        assert len(users(old)) == 1
-        assert old.stop() == 0
-        old.binary = HOLDFASTD
-        old.start()
-        c.settle()
-        wait_for("the new level", lambda: level(new) == AUTOMATIC_LEVEL)
-        assert new.call("ACL", "LOAD") == "OK" and LIMITED in users(old)
 
 
 if __name__ == "__main__":

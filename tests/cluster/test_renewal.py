@@ -10,7 +10,7 @@ import subprocess
 
 import certificates
 from certificates import certified, make_certificates, shown_by
-from harness import CLEAN, HOLDFASTD, Cluster, run_tests, tool, wait_for
+from harness import CLEAN, HOLDFASTD, Cluster, only_in_full, run_tests, tool, wait_for
 from releases import old_tool
 from shells import machines, pasted
 
@@ -143,7 +143,8 @@ def test_install_keeps_newer_certificates():
 
 
 def test_install_of_the_last_release_keeps_newer_certificates():
-    check_install_keeps_certificates(old_tool(7))
+    only_in_full()
+    check_install_keeps_certificates(old_tool())
 
 
 def test_renewal_and_rotation_under_load():

@@ -4,10 +4,9 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_reverted.py [part of a test's 
 import shutil
 
 import extension
-from harness import HOLDFASTD, Cluster, ReplyError, at, only_in_full, run_tests, stop_together, tool, wait_for
+from harness import Cluster, ReplyError, at, only_in_full, run_tests, stop_together, tool, wait_for
 from hrana_wire import Stream, refusal
 from kafka_wire import Kafka, batch
-from releases import old_server
 from replies import connect_as, error_if_any, error_of
 
 NOT_LEADER_OR_FOLLOWER = 6
@@ -148,18 +147,6 @@ def test_an_accepted_loss_repeats_no_number():
         assert all(number & 0xffff for row in new for number in row[2:])
         assert not {n for row in new for n in row} & {n for row in lost for n in row}
         assert elect().call("HF.PRODUCE", "t", "VALUE", "v")[1] == new[-1][1] + 1, "there is only one gap"
-
-
-def test_the_intact_node_survives_a_leader_of_the_previous_release():
-    only_in_full()
-    with Cluster(3, binary=old_server(7)) as c:
-        intact, *others = c.nodes
-        intact.stop()
-        intact.binary = HOLDFASTD
-        intact.start().wait_ready()
-        c.same_digest()
-        restart(intact, revert(c, intact, others, elections=4))  # only a different term shows the conflict
-        assert write(c.leader(others)) == "OK"
 
 
 if __name__ == "__main__":

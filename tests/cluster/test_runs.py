@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Sorted runs on real processes, whose memory is small for their keys: crashes, repair, tools, and an upgrade.
+"""Sorted runs on real processes, whose memory is small for their keys: crashes, repair and tools.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_runs.py [part of a test's name ...]"""
 import contextlib
 import json
@@ -9,8 +9,7 @@ import sqlite3
 import subprocess
 
 from archives import Directory, start_archive, wait_archived
-from harness import HOLDFASTD, Cluster, at, need_crash_points, run_tests, tool, wait_for
-from releases import old_server
+from harness import Cluster, at, need_crash_points, run_tests, tool, wait_for
 from replies import write_all
 from shards import Sharded
 from tool_runs import succeed
@@ -146,23 +145,6 @@ def test_runs_are_merged_when_the_disk_is_short():
         node.call("DEL", keys.values.popitem()[0])
         wait_for("the merge", lambda: not has_runs(node))
         keys.check(node)
-
-
-def test_r361_runs_begin_after_the_last_member_is_upgraded():
-    c = Cluster(3, OPTIONS)
-    new, old = c.nodes[0], c.nodes[2]
-    old.binary = old_server(5)
-    with c:
-        keys = Keys(c)
-        for _ in range(3):
-            keys.change()
-            assert not has_runs(new)
-        assert old.stop() == 0
-        old.binary = HOLDFASTD
-        old.start().wait_ready()
-        keys.change_until("runs", lambda: all(map(has_runs, c.nodes)))
-        keys.check(old)
-        c.same_digest()
 
 
 if __name__ == "__main__":

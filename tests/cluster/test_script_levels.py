@@ -1,11 +1,10 @@
 #!/usr/bin/env python3
-"""What feature level 5 changes for scripts and functions. Below it, this release computes what 0.2.0 computes.
+"""Scripts and functions: read-only libraries, names in any case, and permissions.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_script_levels.py [part of a test's name ...]"""
 import random
 
-from harness import HOLDFASTD, Cluster, run_tests
-from lua_scripts import random_script, reply_or_error
-from releases import old_server
+from harness import Cluster, run_tests
+from lua_scripts import reply_or_error
 
 READ_ONLY = "Attempt to modify a readonly table"
 
@@ -15,62 +14,31 @@ def library(name, *functions):
         f"redis.register_function('{f}', function() return '{f}' end)" for f in functions)
 
 
-# A script, and a part of its result at level 4 and at level 5.
+# A script, and a part of its result.
 SCRIPTS = [
-    ("for i = 1, 3e6 do end return 'done'", "2500000 steps", "done"),
-    ("return #cjson.decode('[1' .. string.rep(string.rep(' ', 3e3), 3e3) .. ']') .. ' item'", "error", "1 item"),
-    *((f"{change} return 'changed'", "changed", READ_ONLY) for change in (
+    ("for i = 1, 3e6 do end return 'done'", "done"),
+    ("return #cjson.decode('[1' .. string.rep(string.rep(' ', 3e3), 3e3) .. ']') .. ' item'", "1 item"),
+    *((f"{change} return 'changed'", READ_ONLY) for change in (
         "redis.call = nil", "cjson.encode = 1", "string.rep = 1", "redis = 1", "_G = {}", "KEYS = {}",
         "getmetatable(_G).__index = {}", "getmetatable(bit).x = 1", "table.insert(math, 1)")),
-    ("KEYS[1] = 'own' local s = string s = 1 return KEYS[1]", "own", "own"),
-    ("local n = 0 for _ in pairs(os) do n = n + 1 end return n .. ' field'", "1 field", "1 field"),
+    ("KEYS[1] = 'own' local s = string s = 1 return KEYS[1]", "own"),
+    ("local n = 0 for _ in pairs(os) do n = n + 1 end return n .. ' field'", "1 field"),
 ]
-# The result shows addresses, the order of long keys, and the state of the collector.
-LAYOUT = """local t, seen = {}, {}
-for i = 1, 300 do t[i .. string.rep('-', 90)] = i t[{}] = i end
-for _, v in pairs(t) do seen[#seen + 1] = v end
-return tostring(t) .. tostring(redis.call) .. collectgarbage('count') .. table.concat(seen, ',')"""
 
 
-def upgrade(node):
-    node.stop()
-    node.binary = HOLDFASTD
-    node.start()
-    node.cluster.settle()
-
-
-def check_level_4(c):
-    """Each result is stored, so that the digests compare what the two releases computed."""
-    rng = random.Random(5)
-    conn = c.nodes[0].conn()
-    for script, expected, _ in SCRIPTS:
-        assert expected in str(reply_or_error(conn, ("EVAL", script, 0))), script
-    for i, script in enumerate([LAYOUT, *(row[0] for row in SCRIPTS)]):
-        reply_or_error(conn, ("EVAL", f"redis.call('SET', KEYS[1], (function() {script} end)())", 1, f"result:{i}"))
-    assert conn.call("GET", "result:0").startswith(b"table: ")
-    for i in range(100):
-        reply_or_error(conn, ("EVAL", random_script(rng), 1, "found", i))
-    assert conn.call("FUNCTION", "LOAD", library("old", "twin", "TWIN", "cut\\0off")) == b"old"
-    assert "not found" in reply_or_error(conn, ("FCALL", "Twin", 0))
-    assert "error" in reply_or_error(conn, ("FUNCTION", "LOAD", library('"quoted"', "q")))
-    assert "feature level" in reply_or_error(conn, ("CONFIG", "SET", "script-memory", "1gb"))
-    c.same_digest()
-
-
-def check_functions(conn):
-    assert [conn.call("FCALL", name, 0) for name in ("twin", "TWIN", "Twin", "CUT")] == [
-        b"twin", b"TWIN", b"TWIN", b"cut\0off"]
-    assert "already exists" in reply_or_error(conn, ("FUNCTION", "LOAD", library("new", "tWIN")))
-    assert "already exists" in reply_or_error(conn, ("FUNCTION", "LOAD", library("new", "a", "A")))
-    assert "can only contain" in reply_or_error(conn, ("FUNCTION", "LOAD", library("new", "a\\0b")))
-    assert conn.call("FUNCTION", "LOAD", library('"new"', "Mixed")) == b"new"
-    assert conn.call("FUNCTION", "LOAD", "REPLACE", library("new", "MIXED")) == b"new"
-    assert conn.call("FCALL", "mixed", 0) == b"MIXED"
-    assert "Unknown argument" in reply_or_error(conn, ("FUNCTION", "LIST", "WITHCODE", "WITHCODE"))
-    # The library from level 4 cannot be loaded any more, and must survive the rollback.
-    listed = conn.call("FUNCTION", "LIST")
-    assert "can only contain" in reply_or_error(conn, ("FUNCTION", "RESTORE", conn.call("FUNCTION", "DUMP"), "FLUSH"))
-    assert conn.call("FUNCTION", "LIST") == listed and conn.call("FCALL", "twin", 0) == b"twin"
+def test_libraries_are_read_only_and_names_have_no_case():
+    with Cluster(1) as c:
+        conn = c.nodes[0].conn()
+        for script, expected in SCRIPTS:
+            assert expected in str(reply_or_error(conn, ("EVAL", script, 0))), script
+        conn.call("FUNCTION", "LOAD", library("old", "twin"))
+        assert "already exists" in reply_or_error(conn, ("FUNCTION", "LOAD", library("new", "tWIN")))
+        assert "already exists" in reply_or_error(conn, ("FUNCTION", "LOAD", library("new", "a", "A")))
+        assert "can only contain" in reply_or_error(conn, ("FUNCTION", "LOAD", library("new", "a\\0b")))
+        assert conn.call("FUNCTION", "LOAD", library('"new"', "Mixed")) == b"new"
+        assert conn.call("FUNCTION", "LOAD", "REPLACE", library("new", "MIXED")) == b"new"
+        assert conn.call("FCALL", "mixed", 0) == b"MIXED"
+        assert "Unknown argument" in reply_or_error(conn, ("FUNCTION", "LIST", "WITHCODE", "WITHCODE"))
 
 
 def test_restore_finds_conflicts_in_any_case():
@@ -96,20 +64,6 @@ def test_restore_finds_conflicts_in_any_case():
                     expected = f"Function {function} already exists"
                     break
             assert expected in str(reply_or_error(conn, ("FUNCTION", "RESTORE", dump, "REPLACE")))
-
-
-def test_mixed_cluster_and_upgrade():
-    with Cluster(3, binary=old_server(4)) as c:
-        for node in c.nodes[:2]:
-            upgrade(node)
-        check_level_4(c)
-        upgrade(c.nodes[2])
-        conn = c.nodes[0].conn()
-        for script, _, expected in SCRIPTS:
-            assert expected in str(reply_or_error(conn, ("EVAL", script, 0))), script
-        conn.call("EVAL", f"redis.call('SET', 'layout', (function() {LAYOUT} end)())", 0)
-        check_functions(conn)
-        c.same_digest()
 
 
 def test_acl_check_cmd_applies_the_rights_of_the_user():

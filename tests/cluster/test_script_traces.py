@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Scripts behave exactly as in release 0.3.0, at feature level 4 and from level 5 on: the same replies, steps and
+"""Scripts behave exactly as in the last release, at feature level 4 and from level 5 on: the same replies, steps and
 allocations. lua_trace.c is linked with the libraries of both builds, and runs the same random programs in each.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_script_traces.py [--seed=N] [part of a test's name ...]"""
 import functools
@@ -13,7 +13,7 @@ import sys
 import tempfile
 
 import lua_programs
-from harness import HOLDFASTD, Cluster, Skip, run_tests
+from harness import HOLDFASTD, Cluster, Skip, only_in_full, run_tests
 from lua_scripts import reply_or_error
 from releases import old_server
 
@@ -43,24 +43,21 @@ def tracer(server):
 
 
 def trace(server, runs):
-    """A line for each run, or None if it has ended the process. A run is (text, is_legacy, is_library, steps)."""
-    lines = []
-    while len(lines) < len(runs):
-        data = b"".join(b"%d %d %d %d %d\n%s" % (is_legacy, is_library, steps, MEMORY, len(text), text.encode())
-                        for text, is_legacy, is_library, steps in runs[len(lines):])
-        p = subprocess.run([tracer(server)], input=data, capture_output=True, timeout=120)
-        lines += p.stdout.decode().splitlines()
-        if p.returncode != 0:
-            assert server != HOLDFASTD and b"outside of a script" in p.stderr, (p.stderr, runs[len(lines):][:1])
-            lines.append(None)
+    """A line for each run. A run is (text, is_legacy, is_library, steps)."""
+    data = b"".join(b"%d %d %d %d %d\n%s" % (is_legacy, is_library, steps, MEMORY, len(text), text.encode())
+                    for text, is_legacy, is_library, steps in runs)
+    p = subprocess.run([tracer(server)], input=data, capture_output=True, timeout=120)
+    lines = p.stdout.decode().splitlines()
+    assert p.returncode == 0 and len(lines) == len(runs), (p.stderr, runs[len(lines):][:1])
     return lines
 
 
 def compare(runs):
     """Returns the lines of this build."""
+    only_in_full()
     lines = trace(HOLDFASTD, runs)
-    for run, expected, line in zip(runs, trace(old_server(5), runs), lines):
-        assert expected in (line, None), f"seed {SEED}:\n{run[0]}\n{run[1:]}\n0.3.0: {expected}\nnow:   {line}"
+    for run, expected, line in zip(runs, trace(old_server(), runs), lines):
+        assert expected == line, f"seed {SEED}:\n{run[0]}\n{run[1:]}\nlast:  {expected}\nnow:   {line}"
         assert "Error compiling" not in line, f"{run[0]}\n{line}"
     return lines
 

@@ -13,7 +13,7 @@ from clusters import ShimCluster
 from harness import Cluster, Load, at, run_tests, tool, wait_for
 from node_files import check, overwrite, read, unpack
 from operations import SMALL_JOURNAL
-from releases import RELEASES, for_each_release, levels_from, old_server, old_tool
+from releases import old_tool
 from replies import write_all
 
 PAGE = 4096
@@ -311,41 +311,12 @@ def test_new_member_does_not_inherit_free_pages():
         assert os.path.getsize(new.state_file()) < 1000000 and os.path.getsize(c.node(1).state_file()) > 4000000
 
 
-def test_restore_does_not_inherit_free_pages(level):
-    with Cluster(1, binary=old_server(level)) as c:
-        leave_mostly_free(c.node(1))
-        assert os.path.getsize(backup(c, "--raw")[0]) > 4000000
-        assert tool("restore", f"{c.dir}/backup.zst", "--dir", f"{c.dir}/restored")[0] == 0
-        assert os.path.getsize(f"{c.dir}/restored/state-1.db") < 500000
-        assert not glob.glob(f"{c.dir}/restored/restore.db*")
-
-
-def test_backups_pass_between_releases(level):
-    with Cluster(1, binary=old_server(level)) as c:
-        node = c.node(1)
-        delete_secrets(node, has_collections=level >= 4)
-        wait_for("the flushed keys to be deleted", lambda: b"secret1" not in live_keys(backup(c, "--raw")[0]))
-        assert_live_only(backup(c)[0])
-        subprocess.run([old_tool(level), "restore", f"{c.dir}/backup.zst", "--dir", f"{c.dir}/restored"],
-                       check=True, capture_output=True)
-        node.stop()
-        flip_bit(node, b"kept")
-        node.start().wait_ready()
-        code, _, errors = tool("backup", "--out", f"{c.dir}/none.zst", *at(node))
-        assert code == 1 and "damaged" in errors and not glob.glob(f"{c.dir}/none*"), errors
-        node.stop()
-        node.dir = f"{c.dir}/restored"
-        node.is_alone = True
-        assert node.start().wait_ready().call("DBSIZE") == 1000
-
-
-def test_tools_of_earlier_releases_take_a_backup(level):
-    program = old_tool(level)
+def test_the_tool_of_the_last_release_takes_a_backup():
     with Cluster(1) as c:
         fill(c.leader())
         c.settle()
         path = f"{c.dir}/backup.zst"
-        subprocess.run([program, "backup", "--out", path, *at(c.leader())], check=True, capture_output=True)
+        subprocess.run([old_tool(), "backup", "--out", path, *at(c.leader())], check=True, capture_output=True)
         assert tool("backup", "verify", path)[0] == 0
         assert b"key:1500" in live_keys(unpack(path))
 
@@ -358,9 +329,4 @@ def live_keys(path):
 
 
 if __name__ == "__main__":
-    tests = [f for name, f in sorted(globals().items()) if name.startswith("test_") and callable(f)]
-    for test in test_backups_pass_between_releases, test_restore_does_not_inherit_free_pages:
-        tests.remove(test)
-        tests += for_each_release(test, [level for level in RELEASES if level < 5])  # without page checksums
-    tests.remove(test_tools_of_earlier_releases_take_a_backup)
-    run_tests(tests + for_each_release(test_tools_of_earlier_releases_take_a_backup, levels_from(4)))
+    run_tests([f for name, f in sorted(globals().items()) if name.startswith("test_") and callable(f)])

@@ -6,7 +6,6 @@ import contextlib
 import certificates
 from clusters import add_sentinel_ports, cluster_with_relays
 from harness import Cluster, Conn, Remote, ReplyError, free_ports, run_tests, wait_for
-from releases import old_server
 from replies import answer, as_map, connect_as
 from shards import SLOTS, Sharded
 from tenants import create, name_with_slot, password_of
@@ -67,17 +66,6 @@ def test_the_sentinel_port_uses_tls_if_the_advertised_port_does():
                 "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"))
             assert master[1] == b"%d" % secure
             assert certificates.SecureConn(port).call("ROLE")[0] == b"sentinel"
-
-
-def test_members_of_an_older_release_accept_the_sentinel_address():
-    c = Cluster(3, extra=["--peer-secret", "of-this-test-and-nobody-else"])
-    old, a, b = c.nodes
-    old.binary = old_server(4)
-    ports = add_sentinel_ports([a, b])
-    with c:
-        assert [node.call("INCR", "n") for node in c.nodes] == [1, 2, 3]
-        wait_for("all to know each other", lambda: all(len(other_sentinels(n.conn())) == 2 for n in c.nodes))
-        assert other_sentinels(Conn(ports[a])) == {ports[b]}
 
 
 def as_tenant(node, name):

@@ -16,8 +16,9 @@ import time
 
 from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, Skip, run_tests, tool, wait_for
 from manual import Page
-from releases import NEW_LEVEL, TOP, old_tool
+from releases import NEW_LEVEL, TOP
 from shells import machines, pasted
+from stored import unpacked
 
 PACKAGE_TO_WRITE_S = 60  # what an operator may need
 NOBODY = [f"198.51.100.{i}" for i in range(18)]  # addresses for documentation, which no machine has
@@ -421,9 +422,8 @@ def test_options_for_the_archive_and_the_tier():
 
 def test_settings_added_by_hand_are_kept():
     """In a directory of release 0.3.0."""
-    with folder() as f:
-        subprocess.run([old_tool(5), "setup", "--out", f.at("s"), "--tls", *THREE], check=True, env=CLEAN,
-                       stdout=subprocess.DEVNULL)
+    with unpacked("0.3.0/setup"), folder() as f:
+        shutil.copytree("setup", f.at("s"))
         for i, (encoding, end) in enumerate([("utf-8-sig", "\r\n"), ("utf-8", "\r\n"), ("utf-8", "\n")], 1):
             f.append(f"node{i}", f"\n# Reports\n  SQL-Listen\t{NOBODY[i]}:8080\nzone z{i}\nloglevel warn\n"
                      "user a on nopass\nuser b on nopass\ntls-auth-clients optional\ntier-url '/srv/the tier'\n"

@@ -10,9 +10,8 @@ import shutil
 import signal
 import threading
 
-from harness import HOLDFASTD, PATIENCE, Cluster, need_crash_points, run_tests, same_digest, tool, wait_for
+from harness import PATIENCE, need_crash_points, run_tests, same_digest, tool, wait_for
 from operations import LONG
-from releases import old_server
 from shards import Sharded
 
 SMALL = ["--min-free-disk", "0", "--journal-segment-bytes", "256kb"]
@@ -265,20 +264,10 @@ def test_the_nodes_of_a_canceled_split_become_idle():
         assert all(disk_bytes(node) < 4096 for node in nodes[1:]) and a.call("GET", "a") == b"stays"
 
 
-def test_an_idle_node_does_not_join_an_older_release():
-    with Cluster(1, room=1, binary=old_server(5)) as c:
-        node = c.add("b", ["--machine", "b"], start=False)
-        node.binary = HOLDFASTD
-        node.start()
-        wait_for("the reason", lambda: "upgrade its release" in node.status()["problem"])
-        assert len(c.node(1).members()) == 1
-
-
 if __name__ == "__main__":
     run_tests([test_an_idle_node_serves_only_its_status,
                test_old_flows_with_one_shard_ignore_the_machine,
                test_a_node_survives_a_kill_at_each_step,
                test_a_removed_node_is_idle_and_can_join_again,
                test_a_node_that_cannot_fork_joins_the_child_later,
-               *[test_the_nodes_of_a_canceled_split_become_idle,
-                 test_an_idle_node_does_not_join_an_older_release] * LONG])
+               *[test_the_nodes_of_a_canceled_split_become_idle] * LONG])

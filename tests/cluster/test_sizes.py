@@ -7,7 +7,6 @@ import ssl
 
 import certificates
 from harness import PATIENCE, Cluster, Conn, ReplyError, free_ports, run_tests, wait_for
-from releases import old_server
 from replies import answer
 
 MB = 1 << 20
@@ -63,17 +62,6 @@ def test_refusals_for_size_reach_the_client_and_the_log():
         conn.call("CONFIG", "SET", "requirepass", "word")
         assert "before AUTH" in str(answer(node.conn(), "SET", "k", b"x" * (30 * MB)))
         wait_logged(node, "before AUTH")
-
-
-def test_the_former_default_holds_while_a_member_is_old():
-    """An old leader would close the link to this node, and the writes of all its clients would be UNKNOWN."""
-    c = Cluster(3)
-    old, new = c.node(1), c.node(2)
-    old.binary = old_server(4)
-    with c:
-        assert "proto-max-bulk-len is 67108864" in str(answer(new.conn(), "ECHO", b"x" * (65 * MB)))
-        new.call("CONFIG", "SET", "proto-max-bulk-len", "512mb")
-        assert len(new.call("ECHO", b"x" * (65 * MB))) == 65 * MB
 
 
 def test_tls_on_one_side_only_is_explained():

@@ -1,15 +1,13 @@
 #!/usr/bin/env python3
-"""SQL together with keys, streams and topics: inside transactions, through hf_commands, in the archive, and during an
-upgrade.
+"""SQL together with keys, streams and topics: inside transactions, through hf_commands, and in the archive.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_sql_atomic.py [part of a test's name ...]"""
 import json
 import random
 import sqlite3
 
 from archives import Directory, moment, start_archive, wait_archived
-from harness import HOLDFASTD, Cluster, ReplyError, at, run_tests, tool, wait_for
+from harness import Cluster, ReplyError, at, run_tests, tool, wait_for
 from hrana_wire import Stream, refusal
-from releases import old_server
 from replies import aborts, answer, in_multi, new_user, rows, subscribe, txn_branch
 
 
@@ -392,40 +390,6 @@ def test_an_error_undoes_the_whole_transaction():
         c.same_digest()
 
 
-def test_the_atomic_mode_waits_for_the_end_of_an_upgrade():
-    def upgrade(node):
-        node.stop()
-        node.binary = HOLDFASTD
-        node.start().wait_ready()
-
-    with Cluster(binary=old_server(5)) as c:
-        new, last = c.followers()[0], c.leader()
-        wait_for("SQL", lambda: last.call("SQL.EXEC", "CREATE TABLE IF NOT EXISTS orders(id INTEGER PRIMARY KEY)"))
-        for node in c.followers():
-            upgrade(node)
-        assert tool("transfer", str(new.number), *at(new))[0] == 0
-        wait_for("the new leader", lambda: c.leader() is new)
-        conn = new_user(new.conn(), new, "clerk", "+@all", "~*")
-        for reply in (in_multi(conn, ATOMIC, ("INCR", "n")), answer(conn, *atomic(("INCR", "n"))),
-                      answer(conn, "SQL.EXEC", "CHANGES", 0, *order(1)[1:])):
-            assert "feature level 6" in str(reply), reply
-        wait_for("the refusal through the old node",
-                 lambda: "feature level 6" in str(answer(last.conn(), *atomic(("INCR", "n")))))
-        assert conn.call("HF.ONCE", conn.call("HF.SESSION", "OPEN"), 1, "INCR", "n") == 1
-        conn.call("EVAL", "redis.call('SET', 'error', redis.pcall('HF.ATOMIC').err)", 0)
-        conn.call("SADD", "lots", *range(1000))
-        failing = ("SQL.EXEC", "INSERT INTO hf_commands VALUES (?), (?)", '["SPOP", "lots"]', '["INCR", "lots"]')
-        assert len(in_multi(conn, failing, ("SPOP", "lots", 5))[1]) == 5  # the old node must pop the same members
-        conn.call("CONFIG", "SET", "maxmemory", 1)
-        wait_for("the limit", lambda: str(answer(conn, "SET", "w", 1)).startswith("OOM"))
-        assert tool("sql", *at(new), "INSERT INTO orders VALUES (1)")[0] == 0
-        assert in_multi(conn, command("INCR", "n"), ("DEL", "n"))[1] == 1  # as the old node applies it
-        c.same_digest()
-        upgrade(last)
-        wait_for("the atomic mode", lambda: last.call(*atomic(order(2))))
-        c.same_digest()
-
-
 def test_the_archive_restores_tables_to_a_moment():
     with Directory() as store, Cluster(1) as c:
         conn = c.leader().conn()
@@ -443,33 +407,6 @@ def test_the_archive_restores_tables_to_a_moment():
         assert "1200000" in store.run("sql", store.url, "--index", str(index), "SELECT max(length(v)) FROM t")
 
 
-def test_sql_waits_for_the_end_of_an_upgrade():
-    def upgrade(node):
-        node.stop()
-        node.binary = HOLDFASTD
-        node.start().wait_ready()
-
-    create = ("SQL.EXEC", "CREATE TABLE t(v)")
-    with Cluster(binary=old_server(4)) as c:
-        new, other = c.followers()
-        last = c.leader()
-        upgrade(new)
-        upgrade(other)
-        assert tool("transfer", str(new.number), *at(new))[0] == 0
-        wait_for("the new leader", lambda: c.leader() is new)
-        conn = new.conn()
-        for words in create, ("SQL.QUERY", "SELECT 1"), txn(("ABSENT", "k"), [("SET", "k", 1), create]):
-            assert "feature level 5" in fails(conn, "", *words), words
-        conn.call("EVAL", "redis.call('SET', 'error', redis.pcall('SQL.EXEC', 'SELECT 1').err)", 0)
-        assert conn.call("EXISTS", "k") == 0
-        c.same_digest()
-        upgrade(last)
-        wait_for("SQL", lambda: last.call(*create))
-        assert rows(other.conn(), "SELECT count(*) FROM t") == [[0]]
-        c.same_digest()
-
-
 if __name__ == "__main__":
     run_tests([test_rows_and_keys_change_together, test_an_error_undoes_the_whole_transaction,
-               test_the_atomic_mode_waits_for_the_end_of_an_upgrade, test_the_archive_restores_tables_to_a_moment,
-               test_sql_waits_for_the_end_of_an_upgrade])
+               test_the_archive_restores_tables_to_a_moment])

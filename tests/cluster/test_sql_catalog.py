@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""SQL.DATABASE on real processes: the catalog, permissions, size limits and copies, with failovers, a lagging member,
-a backup and an upgrade.
+"""SQL.DATABASE on real processes: the catalog, permissions, size limits and copies, with failovers, a lagging member
+and a backup.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_sql_catalog.py [part of a test's name ...]"""
 import json
 import os
@@ -10,10 +10,9 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
-from harness import HOLDFASTD, Cluster, Node, at, need_crash_points, run_tests, shared, tool, wait_for
+from harness import Cluster, Node, at, need_crash_points, run_tests, shared, tool, wait_for
 from node_files import generation
 from operations import SMALL, cut_journals
-from releases import old_server
 from replies import as_map, error_of, execute_in, new_user, outcome, pipeline, write_all
 
 NUMBERS = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {}) "
@@ -248,34 +247,6 @@ def test_copies_survive_a_failover_and_reach_a_lagging_member_and_a_backup():
         assert manage(survivor, "DROP", "second") == "OK"
         assert tool("compact", *at(survivor), "--node", f"127.0.0.1:{survivor.port}", "--quiet")[0] == 0
         assert os.path.getsize(survivor.state_file()) < 1 << 20
-
-
-def test_the_last_release_has_the_same_digest_until_the_upgrade():
-    with Cluster(2, binary=old_server(5)) as c:
-        old, new = c.nodes
-        path = os.path.join(c.dir, "source.db")
-        with closing(sqlite3.connect(path)) as db:
-            db.executescript("CREATE TABLE t AS SELECT 1 AS a")
-        old.call("SQL.EXEC", "CREATE TABLE replaced(a)")
-        assert new.stop() == 0
-        new.binary = HOLDFASTD
-        new.start()
-        for leader in old, new:
-            make_leader(c, leader)
-            code, _, err = tool("import", path, *at(new), "--existing", "replace", "--quiet")
-            assert code == 0, err
-            new.call("SQL.EXEC", NUMBERS.format(300) + "INSERT INTO t SELECT randomblob(3900) FROM n")
-            c.same_digest()
-        for words in (["SQL.DATABASE", "CREATE", "a"], ["SQL.DATABASE", "CREATE", "a", "FROM", "default"],
-                      ["SQL.DATABASE", "DROP", "a"], ["SQL.IMPORT", "PAGES", 1, 1, "", "DATABASE", "default"]):
-            assert "feature level 6" in error_of(new, *words), words
-        assert old.stop() == 0
-        old.binary = HOLDFASTD
-        old.start()
-        c.settle()
-        assert manage(old, "CREATE", "a", "FROM", "default") == "OK"
-        assert query(old, "a", "SELECT count(*) FROM t") == [[301]]
-        c.same_digest()
 
 
 if __name__ == "__main__":

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""Deferred SQL transactions on real nodes: over HTTP, in the shell, in a named database, and in a rolling upgrade.
+"""Deferred SQL transactions on real nodes: over HTTP, in the shell, and in a named database.
 tests/schedules/test_sql_deferred.c has the anomalies, limits and failures.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_sql_deferred.py [part of a test's name ...]"""
 import json
 import subprocess
 
-from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, Cluster, at, run_tests, wait_for
+from harness import CLEAN, HOLDFAST, PATIENCE, Cluster, at, run_tests, wait_for
 from hrana_wire import Stream, execute, refusal
-from releases import level, old_server
+from releases import level
 from replies import error_of
 
 CONFLICT = (200, "SQLITE_BUSY")
@@ -83,28 +83,6 @@ def test_both_modes_on_the_leader_and_on_a_follower():
             check_shell(follower)
         assert metric(leader, "sql_transaction_timeouts_total") == 0
         wait_for("the end of all transactions", lambda: not any(metric(n, "sql_read_transactions") for n in c.nodes))
-
-
-def test_the_setting_needs_all_members():
-    with Cluster(2, [*LONG_LIMITS, "--sql-idle-timeout", "100"], binary=old_server(5)).with_sql() as c:
-        c.leader().call("SQL.EXEC", "CREATE TABLE t(k INTEGER PRIMARY KEY, v)")
-        for node in c.nodes:
-            assert node.stop() == 0
-            node.binary = HOLDFASTD
-            node.start()
-            if c.settle() is not node:
-                c.leader().call("HF.TRANSFER", node.name)
-                c.settle()
-            if node is c.nodes[0]:
-                assert "needs 6" in error_of(node, "CONFIG", "SET", "sql-begin", "deferred")
-                s = Stream(c.nodes[1])
-                s.sql("BEGIN")
-                node.call("SQL.EXEC", "DELETE FROM t")
-                assert refusal(s.sql, "SELECT 1") == (200, "TRANSACTION_TIMEOUT")
-        wait_for("the feature level", lambda: all(level(node) >= 6 for node in c.nodes))
-        set_for_all(c, "sql-begin", "deferred")
-        set_for_all(c, "sql-idle-timeout", "600000")
-        check_isolation(c, c.nodes[0], "")
 
 
 if __name__ == "__main__":

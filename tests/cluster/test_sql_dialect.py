@@ -337,42 +337,10 @@ def test_tables_stay_writable_under_the_oldest_voter():
         assert "member 1 has" in error_of(new, "SQL.EXEC", modern.replace("modern", "second"))
 
 
-def test_release_0_3_0_lacks_the_supplied_functions():
-    c = Cluster(2, binary=old_server(5))
-    new, old = c.nodes
-    new.binary = HOLDFASTD
-    with c:
-        lead_with_versions(c, new)
-        version = value(old, "sqlite_version()").decode()
-        assert versions_in_status(new) == [version, version]
-        assert value(new, "concat('a', 1)") == b"a1"
-        for column, native in [("CHECK (x REGEXP 'a')", 99), ("AS (date(y, 'end of day'))", 54), ("AS (iif(y, 1))", 48),
-                               ("DEFAULT (unixepoch('subsec'))", 42), ("AS (strftime('%V', y))", 46),
-                               ("AS (date(y, '+0001-02-03'))", 43), ("AS (concat(y))", 44)]:
-            if release(old) < native:
-                assert "needs feature level 6" in error_of(new, "SQL.EXEC", f"CREATE TABLE a(y, x {column})"), column
-        error = import_file(c, new, "CREATE TABLE a(x, y AS (unistr(x)))")
-        assert 'in the table "a", unistr() in a schema needs feature level 6' in error, error
-        sql(new, "CREATE TABLE b(regexp TEXT DEFAULT 'floor', at DEFAULT (strftime('%s%%e', 'now', '+1 day')), "
-                 "y AS (iif(regexp, 1, 2))); "
-                 "CREATE VIEW c AS SELECT DISTINCT regexp, CASE regexp WHEN 1 THEN regexp ELSE regexp END FROM b")
-        lead(c, old)
-        sql(old, "CREATE TABLE d(x); CREATE INDEX e ON d(strftime('%F', x)); INSERT INTO d VALUES ('2026-01-01')")
-        sql(old, "CREATE INDEX f ON d(unixepoch(x, 'subsec'))")
-        assert old.stop() == 0
-        old.binary = HOLDFASTD
-        old.start()
-        c.settle(c.nodes)
-        sql(old, SCHEMA)
-        assert rows(new, "SELECT rowid FROM d INDEXED BY f WHERE unixepoch(x, 'subsec') = 1767225600") == [[1]]
-        assert rows(new, "SELECT rowid FROM d WHERE strftime('%F', x) = '2026-01-01'") == [[1]]  # the index had NULL
-        sql(new, "DELETE FROM d WHERE rowid = 1")
-
-
 def test_numbers_need_their_types_from_the_end_of_an_upgrade():
     c = Cluster(1)
     node = c.node(1)
-    c.binary = node.binary = old_server(LAST_LEVEL)
+    c.binary = node.binary = old_server()
     cheap = "FROM carts WHERE count > ? AND price * count < ?"
     with c:
         wait_for("the level of the release", lambda: level(node) == LAST_LEVEL)

@@ -12,11 +12,10 @@ from contextlib import closing
 import tenants
 from archives import Directory, start_archive, wait_archived
 from clusters import ShimCluster
-from harness import HOLDFASTD, Cluster, Node, at, run_tests, tool, wait_for
+from harness import Cluster, Node, at, run_tests, tool, wait_for
 from hrana_wire import Stream, execute
 from newer_sqlite import newer_environment
 from operations import lead
-from releases import level, old_server
 from replies import checked_pipeline, error_of, new_user, rows, write_all
 from shards import Sharded
 from tool_runs import sql, succeed
@@ -450,32 +449,6 @@ def test_an_import_with_either_library_accepts_differences_only_in_computed_inde
                 code, _, err = tool("import", path, "--existing", "replace", *at(c.leader()), env=env)
                 assert code == is_damaged and ("row 300 missing from index i" in err) == is_damaged, err
                 assert rows(c.leader(), "SELECT b FROM t WHERE a + 2 = 302") == [[300]]
-
-
-def test_a_rolling_upgrade_from_0_4_0():
-    c = Cluster(2, binary=old_server(6))
-    new, old = c.nodes
-    new.binary, new.env = HOLDFASTD, newer_environment()
-    with c:
-        c.prevent_elections()
-        lead(c, old)
-        sql(old, SCHEMA)
-        for _ in range(2):
-            lead(c, old)
-            sql(old, "REINDEX")
-            assert rows(new, FIND) == [[1]]
-            lead(c, new)
-            assert "UNIQUE" in error_of(old, "SQL.EXEC", f"INSERT INTO e VALUES ({ODD}, 2)")
-            assert rows(new, FIND) == [[1]]
-        assert metric(new, "index_verifications_total") == 8
-        assert new.call("SQL.EXPORT", 1, "DATABASE", "default")[3][72:92] == bytes(20)
-        old.binary = HOLDFASTD
-        restart(old, False)
-        wait_for("the feature level", lambda: level(new) == level(old) >= 7)
-        query = ["SQL.QUERY", FIND]
-        replies = checked_pipeline(old.conn(), [["SET", "a", 1], query, query, ["SQL.EXEC", "DELETE FROM e"], query])
-        assert [reply[3] for reply in replies[1:]] == [[[1]], [[1]], [], [[0]]]
-        assert new.call("SQL.EXPORT", 1, "DATABASE", "default")[3][72:92] != bytes(20)
 
 
 if __name__ == "__main__":

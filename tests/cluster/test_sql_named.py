@@ -1,14 +1,13 @@
 #!/usr/bin/env python3
-"""SQL statements in named databases: their writers, transactions, permissions and logs, a failover and an upgrade.
+"""SQL statements in named databases: their writers, transactions, permissions and logs, and a failover.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_sql_named.py [part of a test's name ...]"""
 import json
 import os
 import struct
 import threading
 
-from harness import HOLDFASTD, Cluster, ReplyError, run_tests, wait_for
-from releases import AUTOMATIC_LEVEL, level, old_server
-from replies import answer, checked_pipeline, error_of, new_user, pipeline, write_all
+from harness import Cluster, ReplyError, run_tests, wait_for
+from replies import checked_pipeline, error_of, new_user, pipeline, write_all
 
 ENDLESS = "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x FROM c) SELECT x FROM c WHERE x = 0"
 # No time limit ends a wait that a test does not expect.
@@ -286,29 +285,8 @@ class Inserts(threading.Thread):
             n += 4
 
 
-def test_an_upgrade_enables_named_databases_and_their_writes_survive_a_failover():
-    c = Cluster(3)
-    old = c.nodes[2]
-    old.binary = old_server(5)
-    with c:
-        wait_for("SQL", lambda: c.nodes[0].call("SQL.EXEC", "CREATE TABLE IF NOT EXISTS t(n)"))
-        if c.leader() is old:
-            old.call("HF.TRANSFER", 1)
-            wait_for("a new leader", lambda: c.leader() is not old)
-        conn = c.leader().conn()
-        for name in "default", "a":
-            for reply in (answer(conn, *write(name, "INSERT INTO t VALUES (1)")),
-                          answer(conn, *query(name, "SELECT 1")),
-                          multi(conn, ("INCR", "n"), write(name, "INSERT INTO t VALUES (1)"))):
-                assert "feature level 6" in str(reply), reply
-            assert isinstance(answer(old.conn(), *write(name, "INSERT INTO t VALUES (1)")), ReplyError)
-        old.call("SQL.EXEC", "INSERT INTO t VALUES (2)")
-        assert old.call("SQL.QUERY", "SELECT n FROM t")[3] == [[2]] and old.call("GET", "n") is None
-        assert old.stop() == 0
-        old.binary = HOLDFASTD
-        old.start().wait_ready()
-        wait_for("the level", lambda: all(level(node) == AUTOMATIC_LEVEL for node in c.nodes))
-
+def test_writes_to_named_databases_survive_a_failover():
+    with Cluster(3) as c:
         leader, followers = c.leader(), c.followers()
         names = ["a", "b", "c", "held"]
         create(leader, names)

@@ -14,10 +14,9 @@ import threading
 import restores
 import tenants
 from clusters import Audited
-from harness import HOLDFASTD, SUITE, Cluster, Conn, at, only_in_full, run_tests, tool, wait_for
-from operations import SMALL, fill, lead
+from harness import SUITE, Cluster, Conn, at, only_in_full, run_tests, tool, wait_for
+from operations import SMALL, fill
 from relay import Relays
-from releases import old_server
 from replies import checked_pipeline, error_of, new_user, outcome, pipeline
 from shards import SLOTS, Sharded
 from sql_pages import PAGE_BYTES, Pages, differences, file_of, size_of, to_image
@@ -516,26 +515,6 @@ def test_a_transaction_continues_after_its_slot_has_moved():
         wait_snapshots(owner, 1)
         clients[0].conn.close()
         wait_snapshots(owner, 0)
-
-
-def test_a_cluster_with_an_earlier_release_refuses_pages():
-    c = Cluster(2, ["--no-leader-timeout", "1000"])
-    old, new = c.nodes
-    old.binary = old_server(6)
-    with c:
-        lead(c, new)
-        for words in READS + WRITES:
-            assert "feature level 7" in error_of(Pages(new.conn()), *words), words
-        script = "return redis.call('SET', 'k', redis.pcall('SQL.PAGES', 'END', 'default').err)"
-        new.call("EVAL", script, 0)
-        c.same_digest()
-        lead(c, old)
-        assert "feature level 7" in error_of(Pages(new.conn()), "BEGIN")
-        assert old.stop() == 0
-        old.binary = HOLDFASTD
-        old.start()
-        c.settle()
-        assert size_of(Pages(old.conn()).begin().version) == 0
 
 
 if __name__ == "__main__":

@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
-"""Scripts in hf_commands: atomicity, permissions, budgets, shards, the archive and upgrades.
+"""Scripts in hf_commands: atomicity, permissions, budgets, shards and the archive.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_sql_scripts.py [part of a test's name ...]"""
 import json
 
 from archives import Directory, start_archive, wait_archived
-from harness import HOLDFASTD, Cluster, at, run_tests, tool, wait_for
+from harness import Cluster, run_tests, wait_for
 from hrana_wire import Stream, execute
-from releases import level, old_server
 from replies import aborts, error_of, in_multi, new_user, outcome, pipeline, rows
 from shards import Sharded
 
@@ -127,32 +126,5 @@ def test_scripts_stay_in_the_slot_of_their_database():
         assert conn.call("GET", own) == b"1" and len(conn.call("SQL.QUERY", *database, "SELECT * FROM t")[3]) == 1
 
 
-def test_scripts_and_commits_of_members_wait_for_the_end_of_an_upgrade():
-    def upgrade(node):
-        node.stop()
-        node.binary = HOLDFASTD
-        node.start().wait_ready()
-
-    script, commit = ("EVAL", INCR, 1, "n"), ("HF.GROUP", "COMMIT", "g", "t", 0, 1, "MEMBER", "m")
-    with Cluster(binary=old_server(6)) as c:
-        new, last = c.followers()[0], c.leader()
-        wait_for("level 6", lambda: level(last) == 6)
-        create(last)
-        for node in c.followers():
-            upgrade(node)
-        assert tool("transfer", str(new.number), *at(new))[0] == 0
-        wait_for("the new leader", lambda: c.leader() is new)
-        for words in insert(script), insert(commit), commit:
-            assert "feature level 7" in error_of(new.conn(), *words)
-        new.call("EVAL", "redis.call('SET', 'error', redis.pcall(unpack(ARGV)).err)", 0, *commit)
-        c.same_digest()
-        upgrade(last)
-        wait_for("level 7", lambda: level(c.leader()) >= 7)
-        last.call(*insert(script))
-        undone(last.conn(), "FENCED", commit)
-        c.same_digest()
-
-
 if __name__ == "__main__":
-    run_tests([test_scripts_and_rows_commit_together, test_scripts_stay_in_the_slot_of_their_database,
-               test_scripts_and_commits_of_members_wait_for_the_end_of_an_upgrade])
+    run_tests([test_scripts_and_rows_commit_together, test_scripts_stay_in_the_slot_of_their_database])

@@ -12,7 +12,7 @@ from contextlib import closing
 from harness import HOLDFASTD, SUITE, Cluster, at, run_tests, tool, wait_for
 from hrana_wire import Stream, refusal
 from releases import old_server
-from replies import as_map, checked_pipeline, error_of, new_user, outcome, pipeline
+from replies import as_map, checked_pipeline, error_of, new_user, pipeline
 from shards import Sharded
 
 TABLE = "CREATE TABLE orders(id INTEGER PRIMARY KEY, data)"
@@ -354,35 +354,8 @@ def test_options_and_notices_follow_a_split():
         wait_for("the remaining notice", lambda: "SQL database b: the table" in tool(*at(node), "status")[1])
 
 
-def test_nothing_is_new_until_the_upgrade():
-    with Cluster(2, binary=old_server(6)).with_sql() as c:
-        def upgrade(node):
-            assert node.stop() == 0
-            node.binary = HOLDFASTD
-            node.start()
-            return c.settle()
-
-        old, new = c.nodes
-        upgrade(new)
-        wait_for("the transfer", lambda: c.settle() is new or not outcome(old, "HF.TRANSFER", new.name))
-        name = create(new)
-        assert "was undone" in migrate(new, name, REBUILD, code=1)
-        execute(new, name, *REBUILD)
-        for words in "CREATE x COMMANDS DISCARD", f"ALTER {name} RECURSIVETRIGGERS ON", f"DISMISS {name}":
-            assert "feature level 7" in error_of(new, "SQL.DATABASE", *words.split()), words
-        stream = Stream(old)
-        for statement in "BEGIN IMMEDIATE", "PRAGMA recursive_triggers = OFF":
-            stream.sql(statement)
-        assert refusal(stream.sql, ON)[1] == "SQLITE_AUTH"
-        stream.sql("COMMIT")
-        execute(new, name, trigger())
-        c.same_digest()
-        execute(upgrade(old), name, *REBUILD)
-        assert lost(old, name) == ["capture"]
-
-
 def test_copies_and_checksums_of_level_8():
-    with Cluster(1, binary=old_server(8)).with_sql() as c, tempfile.TemporaryDirectory() as folder:
+    with Cluster(1, binary=old_server()).with_sql() as c, tempfile.TemporaryDirectory() as folder:
         node = c.leader()
         name = create(node)
         pathlib.Path(folder, "1.sql").write_bytes(b"SELECT 'a\rb\r\r\n\xef\xbb\xbf';\r\n-- Up\n-- Down\nSELECT 2;")

@@ -9,9 +9,8 @@ import subprocess
 from contextlib import closing, suppress
 
 from archives import Directory, start_archive, wait_archived
-from harness import HOLDFASTD, Cluster, ReplyError, at, run_tests, tool, wait_for
+from harness import Cluster, ReplyError, at, run_tests, tool, wait_for
 from hrana_wire import Stream, execute, refusal
-from releases import old_server
 from replies import error_of, pipeline, rows
 
 OPTIONS = ["--journal-segment-bytes", "256kb", "--sql-idle-timeout", "600000", "--sql-transaction-timeout", "600000"]
@@ -194,26 +193,6 @@ def test_vacuum_takes_turns_with_writes_and_survives_a_failover():
         assert pragma(leader, "page_count") < 400
         c.same_digest()
         check_export(c, kept, *at(leader))
-
-
-def test_rows_that_the_last_release_deleted_are_erased_after_the_upgrade():
-    with Cluster(2, OPTIONS, binary=old_server(5)) as c:
-        kept = load(c.leader(), 600)
-        assert compact(c.leader())[0] == "skipped"
-        for node in c.nodes:
-            assert node.stop() == 0
-            node.binary = HOLDFASTD
-            node.start()
-            if c.settle() is not node:
-                c.leader().call("HF.TRANSFER", node.name)
-                c.settle()
-            if node is c.nodes[0]:
-                assert "needs feature level 6" in error_of(node, "SQL.EXEC", "VACUUM")
-                assert compact(node)[0] == "skipped" and files_with_secrets(node)
-        assert compact(c.nodes[0]) == ("ok", "")
-        assert [files_with_secrets(node) for node in c.nodes] == [[], []]
-        assert pragma(c.nodes[0], "page_count") < 400
-        check_export(c, kept, *at(c.nodes[0]))
 
 
 if __name__ == "__main__":

@@ -11,10 +11,10 @@ import sqlite3
 
 import tiers
 from archives import status, wait_archived
-from harness import at, run_tests, server_contains, tool, wait_for
+from harness import at, run_tests, tool, wait_for
 from kafka_clients import HEARTBEAT, Producer, ask
 from kafka_wire import Kafka, batch
-from releases import LAST_LEVEL, NEW_LEVEL, finalize, level
+from releases import HAS_ASAN, NEW_LEVEL, finalize, level
 from replies import error_of, rows
 from stored import PEER_PORT, answers, cluster_here, machine_here, names, unpacked
 from tenants import create
@@ -95,7 +95,7 @@ def directories_open(facts):
 
 
 def scripts_replay(facts):
-    if server_contains(b"__asan_init"):  # node 1 would compute other addresses
+    if HAS_ASAN:  # node 1 would compute other addresses
         check_directories(facts)
         shutil.rmtree("node1")
         c = cluster_here(3)
@@ -178,7 +178,7 @@ def shards_open(facts):
 
 def test_a_held_cluster_of_0_6_0_is_at_level_7():
     with unpacked("0.6.0/held-at-level-7") as facts:
-        assert facts["level"] == LAST_LEVEL - 1
+        assert facts["level"] == 7
         check_directories(facts)
 
 

@@ -8,7 +8,6 @@ import threading
 from harness import Cluster, Conn, at, run_tests, tool, wait_for
 from node_files import generation
 from operations import SMALL, cut_journals
-from releases import old_server
 from replies import error_of, pipeline, subscribe
 
 PUBLISH = "return redis.call(ARGV[1], ARGV[2], 'text')"
@@ -216,32 +215,6 @@ def test_the_sentinel_port_neither_counts_nor_gets_messages():
         sentinel.call("PSUBSCRIBE", "*")
         assert node.call("PUBLISH", "news", "text") == 1 and listener.read()[-1] == b"text"
         assert sentinel.call("PING") == [b"pong", b""]
-
-
-def test_a_cluster_with_an_old_node_behaves_as_before_until_it_is_upgraded():
-    c = Cluster(3)
-    new_binary, old = c.node(3).binary, c.node(3)
-    old.binary = old_server(4)
-    with c:
-        clients = [subscribe(n, "SUBSCRIBE", "news") for n in c.nodes]
-        sentinel = subscribe(c.node(1), "PSUBSCRIBE", "+*")
-        wait_for("the census", lambda: all(n.call("PUBSUB", "NUMSUB", "news") == [b"news", 3] for n in c.nodes))
-        for node in c.nodes:
-            assert node.call("PUBLISH", "news", "text") == 3
-            assert in_transaction(node, "PUBSUB", "NUMSUB", "news") == [[b"news", 3]]
-            assert node.call("EVAL", PUBLISH, 0, "PUBLISH", "news") == 0
-            assert node.call("EVAL", PUBLISH, 0, "PUBLISH", "+switch-master") == 0
-            node.call("EVAL", "redis.call('RPUSH', 'errors', redis.pcall('PUBSUB', 'NUMPAT').err)", 0)
-        assert RESERVED in error_of(c.node(1), "PUBLISH", "+switch-master", "text")
-        old.call("PUBLISH", "+switch-master", "text")
-        old.call("PUBLISH", "+end", "text")
-        assert sentinel.read()[2] == b"+end"
-        c.same_digest()
-        old.stop()
-        old.binary = new_binary
-        old.start()
-        wait_for("the remaining subscribers to count", lambda: count(c.leader()) == len(clients) - 1)
-        c.same_digest()
 
 
 def test_timeout_closes_only_idle_clients():

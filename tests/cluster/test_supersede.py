@@ -239,7 +239,7 @@ def test_a_node_without_the_secret_stops_nobody():
 
 def test_voters_of_the_previous_release_exit_and_can_resume_when_upgraded():
     only_in_full()
-    with Cluster(1, room=1, binary=old_server(8)) as c:
+    with Cluster(1, room=1, binary=old_server()) as c:
         east, west = c.nodes[0], add_learner(c, "west")
         west.stop()
         recover(west)

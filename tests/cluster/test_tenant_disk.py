@@ -5,8 +5,7 @@ import os
 import pathlib
 
 from clusters import MIB, SHIM, ShimCluster
-from harness import HOLDFASTD, Cluster, at, run_tests, tool, wait_for
-from releases import NEW_LEVEL, level, old_server
+from harness import Cluster, at, run_tests, tool, wait_for
 from replies import as_map, checked_pipeline, error_of, new_user, outcome, pipeline, rows
 from shards import Sharded
 from tenants import create, info, login, name_in
@@ -130,24 +129,6 @@ def test_a_cluster_without_tenants_has_one_threshold():
         accepts(root, KEYS)
         create(node, "first")
         wait_for("the refusal", lambda: outcome(root, *KEYS[0]).startswith("NOSPACE"))
-
-
-def test_an_upgrade_held_at_level_7_refuses_everyone():
-    c = ShimCluster(1, OPTIONS)
-    node = c.nodes[0]
-    node.binary = old_server(7)
-    with c:
-        tenant(c.settle(), "small", 0)
-        assert node.stop() == 0
-        node.binary = HOLDFASTD
-        node.rules(f"free * {60 * MIB}")
-        node.start().wait_listening()
-        small = login(c.leader(), "small")
-        wait_for("the shortage", lambda: outcome(small, *KEYS[0]).startswith("NOSPACE"))
-        refuses(small, WRITES)
-        node.call("HF.UPGRADE", "FINALIZE")
-        wait_for("the new level", lambda: level(node) == NEW_LEVEL and node.counter(LIMIT) == 16 * MIB)
-        accepts(small, WRITES)
 
 
 def test_tiny_segments_do_not_multiply_the_use_of_the_disk():

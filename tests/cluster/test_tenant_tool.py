@@ -14,7 +14,6 @@ import subprocess
 import threading
 import time
 
-import releases
 import small_disks
 import tiers
 from archives import Directory, start_archive
@@ -762,19 +761,6 @@ def test_an_import_needs_the_switch_in_its_own_shard():
         assert count_orders(inside(node, far)) == 1
 
 
-def test_an_older_member():
-    only_in_full()
-    c = Cluster(2)
-    c.nodes[1].binary = releases.old_server(6)
-    with c:
-        succeed("backup", *at(c.nodes[0]), "--out", f"{c.dir}/backup")
-        for node in c.nodes:
-            fails("upgrade", node, "create", "acme")
-            fails("upgrade", node, "import", "acme", f"{c.dir}/backup")
-            assert tool("cli", "--tenant", "acme", *at(node), "SET", "k", 1)[0] == 3
-        assert c.nodes[0].call("ACL", "USERS") == [b"default"] and c.nodes[0].call("DBSIZE") == 0
-
-
 def test_a_full_disk_does_not_prevent_an_export():
     only_in_full()
     c = Cluster(1, extra=["--min-free-disk", "0"])
@@ -832,5 +818,5 @@ if __name__ == "__main__":
                test_a_selection_of_nothing_changes_nothing, test_interrupted_exports_block_no_backup,
                test_offsets_are_copied_in_batches, test_dropped_tenants_of_a_crowded_slot_share_a_bounded_gap,
                test_lost_replies, test_failover_during_a_copy, test_restores_across_a_split_a_restore_and_a_drop,
-               test_a_dead_shard, test_an_import_needs_the_switch_in_its_own_shard, test_an_older_member,
+               test_a_dead_shard, test_an_import_needs_the_switch_in_its_own_shard,
                test_a_full_disk_does_not_prevent_an_export, test_a_large_tenant])

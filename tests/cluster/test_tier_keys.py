@@ -204,7 +204,7 @@ def test_backups_and_archives_restore_encrypted_objects():
 
 
 def test_objects_are_encrypted_from_finalize_on():
-    old = releases.old_server(8)
+    old = releases.old_server()
     with Storage() as store, Cluster(1, extra=store.options + key_options(store.scratch), binary=old) as c:
         node = c.nodes[0]
         create_tiered(c, "local.retention.bytes", 0)

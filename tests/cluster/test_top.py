@@ -7,10 +7,9 @@ import functools
 import json
 import re
 
-from harness import SUITE, Cluster, ReplyError, at, run_tests, tool, wait_for
+from harness import SUITE, ReplyError, at, run_tests, tool, wait_for
 from hrana_wire import Stream
 from kafka_wire import FETCH, Kafka, batch
-from releases import old_server
 from replies import pipeline
 from shards import Sharded, decoded, slot_of
 
@@ -168,16 +167,6 @@ def test_a_shard_without_a_leader_is_included_except_for_its_dead_node():
     results = {node["name"]: node["result"] for node in top(c.named("a"), code=1)["nodes"]}
     assert results == {"a": "ok", "a-1": "unreachable", "b": "ok"}
     assert "node a-1 is not included" in tool("top", *at(c.named("b")))[1]
-
-
-def test_a_node_of_an_older_release_is_reported_and_scripts_get_its_error():
-    c = Cluster(2)
-    new, old = c.nodes
-    old.binary = old_server(6)
-    with c:
-        assert "upgrade it" in top(new, code=1)["nodes"][1]["detail"]
-        new.call("EVAL", "redis.call('SET', 'error', redis.pcall('HF.TOP').err)", 0)
-        c.same_digest()
 
 
 if __name__ == "__main__":

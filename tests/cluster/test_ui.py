@@ -11,8 +11,7 @@ import threading
 import time
 
 from browser import Page, Refused, code_of
-from harness import HOLDFASTD, PATIENCE, Cluster, run_tests, wait_for
-from releases import old_server
+from harness import PATIENCE, Cluster, run_tests, wait_for
 
 
 def error_in(reply):
@@ -246,20 +245,6 @@ def test_other_nodes_are_asked_through_this_one():
         c.nodes[2].kill()
         wait_for("the end of node 3 to be seen",
                  lambda: error_in(page.one("HF.NODE 3 ROLE")) == "ERR node 3 cannot be reached from this node")
-
-
-def test_a_node_of_the_first_release_says_that_it_cannot_be_asked():
-    with Cluster(3, binary=old_server(3)) as c:
-        here, old = c.nodes[:2]
-        here.kill()
-        here.binary = HOLDFASTD
-        here.start().wait_ready()
-        page = Page(here).login()
-        wait_for("an answer of the old node", lambda: "runs a release that does not support HF.NODE" in error_in(
-            page.one(f"HF.NODE {old.number} ROLE")))
-        assert not error_in(page.one(f"HF.NODE {here.number} ROLE"))
-        # Nobody takes offence: the connection between both is as good as before.
-        assert page.one("SET k v") == "OK" and old.call("GET", "k") == b"v"
 
 
 def test_hot_keys_and_history():

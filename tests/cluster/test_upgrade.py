@@ -1,20 +1,15 @@
 #!/usr/bin/env python3
-"""From each earlier release to this one and back, on real processes under load.
+"""From the last release to this one and back, on real processes under load.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_upgrade.py [part of a test's name ...]"""
 import contextlib
 import os
 import subprocess
 import time
-from concurrent.futures import ThreadPoolExecutor
 
-from harness import HOLDFASTD, Cluster, ReplyError, at, run_tests, tool, wait_for
+from harness import HOLDFASTD, Cluster, run_tests, wait_for
 from load import INCR, SET, Load
-from releases import (ELECTION_TIMEOUT_MS, PATIENT, finalize, for_each_release, level, level_after_upgrade, levels_from,
-                      old_server)
+from releases import ELECTION_TIMEOUT_MS, LAST_LEVEL, PATIENT, finalize, level, old_server
 from replies import error_of
-from shards import Machines
-
-LEVEL_OF_PATIENCE = 6
 
 
 def is_new(node):
@@ -22,17 +17,15 @@ def is_new(node):
 
 
 @contextlib.contextmanager
-def patient_cluster(old):
-    """Releases before 0.4.0 may lack these settings, or need the timeout to replace a killed leader."""
-    with Cluster(3, binary=old_server(old), extra=PATIENT if old >= LEVEL_OF_PATIENCE else []) as c:
-        set_election_timeout(c, old, ELECTION_TIMEOUT_MS)
+def patient_cluster():
+    with Cluster(3, binary=old_server(), extra=PATIENT) as c:
+        set_election_timeout(c, ELECTION_TIMEOUT_MS)
         yield c
 
 
-def set_election_timeout(c, old, ms):
-    if old >= LEVEL_OF_PATIENCE:
-        c.leader().call("CONFIG", "SET", "election-timeout", ms)
-        c.settle()
+def set_election_timeout(c, ms):
+    c.leader().call("CONFIG", "SET", "election-timeout", ms)
+    c.settle()
 
 
 def works_through_all(c, word):
@@ -66,62 +59,10 @@ def transaction(conn, *command):
     return conn.call("EXEC")[0]
 
 
-def fenced(conn, *command):
-    lock = f"fence:{id(conn)}"  # one for each of the concurrent connections
-    return conn.call("HF.FENCED", lock, conn.call("HF.LOCK", lock, 60000, "OWNER", "test"), *command)
-
-
-# Ways to bring a command into the log inside another one. Each gets (connection, command words) and returns the reply.
-WRAPPERS = {
-    "alone": lambda conn, *command: conn.call(*command),
-    "MULTI": transaction,
-    "HF.TXN": lambda conn, *command: conn.call("HF.TXN", "IF", 0, "THEN", 1, len(command), *command, "ELSE", 0)[1][0],
-    "HF.ONCE": lambda conn, *command: conn.call("HF.ONCE", conn.call("HF.SESSION", "OPEN"), 1, *command),
-    "HF.FENCED": fenced,
-}
-
-
-def new_command_works(node, word):
-    """SET with IFNE, and hashes, are new with level 4."""
-    conn = node.conn()
-    for name, run in WRAPPERS.items():
-        assert run(conn, "SET", f"{word}:{name}", "v", "IFNE", "v") in ("OK", b"OK"), name
-        assert run(conn, "SET", f"{word}:{name}", "v", "IFNE", "v") is None, name
-        assert run(conn, "HSET", f"{word}:hash:{name}", "a", "1") == 1, name
-        assert transaction(conn, "HGET", f"{word}:hash:{name}", "a") == b"1", name
-    conn.close()
-
-
-def new_command_is_refused(node, old):
-    """Whatever it stands in; an older node would stop at it, and stop again after each restart. A follower waits some
-    seconds for the level to rise before it refuses a command, so the cases run concurrently."""
-    def check(name, words):
-        with contextlib.closing(node.conn()) as conn:
-            try:
-                got = WRAPPERS[name](conn, *words)
-            except ReplyError as e:
-                expected = ("feature level 4", "syntax error", "unknown command", "EXECABORT")
-                assert any(text in str(e) for text in expected), (name, e)
-                return
-        # A transaction that an old leader ran whole may hold the refusal in the command's place.
-        assert isinstance(got, Exception), f"{name}: executed while an older node was a member: {got}"
-
-    commands = (("SET", "too early", "v", "IFNE", "v"), ("SET", "too early", "v", "IFDNE", "0" * 16),
-                ("HSET", "too early", "a", "1"))
-    cases = [(name, words) for name in WRAPPERS if old >= 3 or name == "alone" for words in commands]
-    with ThreadPoolExecutor(len(cases)) as pool:
-        for future in [pool.submit(check, *case) for case in cases]:
-            future.result()
-    assert node.call("EXISTS", "too early") == 0
-
-
 def change_release(c, node, binary, load):
     """Stop the node cleanly, start it with the other release, under load. Clients on the other nodes see no failure:
     the times to look at are returned. A leader of the old release leaves without an answer to the last commands of
     other nodes: it hands over first."""
-    if not is_new(node) and level(node) == 1:  # HF.TRANSFER does not exist yet
-        lead_by(c, lambda n: n is not node)
-        load.wait(150)
     begin = time.monotonic()
     others = [n for n in c.nodes if n is not node]
     if not is_new(node) and c.leader() is node:
@@ -157,10 +98,10 @@ def lead_by(c, wanted):
     raise AssertionError("no node of the wanted release came to lead")
 
 
-def test_rolling_upgrade_and_no_way_back_after_it(old):
-    with patient_cluster(old) as c, Load(c.nodes, rate=400, clients=24, failover=False) as load:
+def test_rolling_upgrade_and_no_way_back_after_it():
+    with patient_cluster() as c, Load(c.nodes, rate=400, clients=24, failover=False) as load:
         load.wait(200)
-        assert c.nodes[0].call("SETRANGE", "long", 99999, "x") == 100000  # stored in another way from level 4 on
+        assert c.nodes[0].call("SETRANGE", "long", 99999, "x") == 100000
         works_through_all(c, "old")
         changes = []
         for done, node in enumerate(c.nodes, 1):
@@ -175,12 +116,8 @@ def test_rolling_upgrade_and_no_way_back_after_it(old):
             works_through_all(c, f"old leads{done}")
             load.wait(100)
             levels = [level(n) for n in c.nodes]
-            assert levels == [old] * 3, f"levels {levels} while an old node is a member"
-            if old < 4:
-                new_command_is_refused(node, old)
-        assert [level(n) for n in c.nodes] == [level_after_upgrade(old)] * 3
-        for node in c.nodes:
-            new_command_works(node, f"new:{node.number}")
+            assert levels == [LAST_LEVEL] * 3, f"levels {levels} while an old node is a member"
+        assert [level(n) for n in c.nodes] == [LAST_LEVEL] * 3
         works_through_all(c, "all new")
         begin = time.monotonic()
         finalize(c.nodes)
@@ -196,7 +133,7 @@ def test_rolling_upgrade_and_no_way_back_after_it(old):
         # The old release can not read this any more, says so, and touches nothing.
         node = c.followers()[0]
         assert node.stop() == 0
-        node.binary = old_server(old)
+        node.binary = old_server()
         before = fingerprint(node.dir)
         try:
             code, said = node.run(patience=10)
@@ -223,22 +160,17 @@ def fingerprint(top):
     return found
 
 
-def test_back_to_the_old_release_before_the_level_rose(old):
-    with patient_cluster(old) as c, Load(c.nodes, rate=300, clients=24, failover=False) as load:
+def test_back_to_the_old_release_before_the_level_rose():
+    with patient_cluster() as c, Load(c.nodes, rate=300, clients=24, failover=False) as load:
         load.wait(200)
         changes = [change_release(c, node, HOLDFASTD, load) for node in c.nodes[:2]]
         lead_by(c, is_new)
         works_through_all(c, "new leads")
-        # Operators' requests that need the new level are refused while it is not reached, and nothing is written.
-        try:
-            c.nodes[0].call("CONFIG", "SET", "no-leader-timeout", "4000")
-        except ReplyError:
-            pass
         load.wait(200)
-        changes += [change_release(c, node, old_server(old), load) for node in c.nodes[:2]]
+        changes += [change_release(c, node, old_server(), load) for node in c.nodes[:2]]
         works_through_all(c, "old again")
         lead_by(c, lambda n: n in c.nodes[:2])
-        set_election_timeout(c, old, 600)
+        set_election_timeout(c, 600)
         load.wait(100)
         for node in c.nodes:
             node.kill()
@@ -251,9 +183,9 @@ def test_back_to_the_old_release_before_the_level_rose(old):
         nobody_else_failed(ledger, changes)
 
 
-def test_old_node_that_never_comes_back_is_replaced(old):
+def test_old_node_that_never_comes_back_is_replaced():
     """It cannot say that it knows the new level, and must not keep the others from it."""
-    with Cluster(3, binary=old_server(old), room=1) as c, Load(c.nodes, rate=200, clients=24) as load:
+    with Cluster(3, binary=old_server(), room=1) as c, Load(c.nodes, rate=200, clients=24) as load:
         load.wait(100)
         for node in c.nodes[:2]:
             change_release(c, node, HOLDFASTD, load)
@@ -263,12 +195,11 @@ def test_old_node_that_never_comes_back_is_replaced(old):
         c.leader(among=rest)
         load.set_nodes(rest)
         load.wait(50)
-        assert [level(n) for n in rest] == [old] * 2
         # Noticed as gone after a moment; until then the request is refused.
         wait_for("the dead node to be removed", lambda: rest[0].call("HF.MEMBER", "REMOVE", gone.name))
         c.forget(gone)
         c.settle()
-        assert [level(n) for n in rest] == [level_after_upgrade(old)] * 2
+        assert [level(n) for n in rest] == [LAST_LEVEL] * 2
         c.binary = HOLDFASTD
         c.add("fresh")
         assert c.settle().members()["fresh"]["role"] == "voter"
@@ -279,9 +210,9 @@ def test_old_node_that_never_comes_back_is_replaced(old):
         c.same_digest()
 
 
-def test_whole_cluster_changes_at_once(old):
+def test_whole_cluster_changes_at_once():
     """All nodes are stopped and started with the new release: what the old one wrote is all there."""
-    with Cluster(3, binary=old_server(old)) as c:
+    with Cluster(3, binary=old_server()) as c:
         load = Load(c.nodes, rate=1000, clients=24).start()
         load.wait(1000)
         for node in c.nodes[:2]:
@@ -293,7 +224,7 @@ def test_whole_cluster_changes_at_once(old):
             node.binary = HOLDFASTD
             node.start()
         c.settle()
-        assert [level(n) for n in c.nodes] == [level_after_upgrade(old)] * 3
+        assert [level(n) for n in c.nodes] == [LAST_LEVEL] * 3
         ledger.verify(*c.nodes)
         finalize(c.nodes)
         ledger.verify(c.leader())
@@ -335,7 +266,7 @@ def wait_arrives(follower, leader, key):
 
 
 def messages_arrive(asking, other, channel):
-    """HF.NODE, and the subscriber counts that nodes send each other below level 5."""
+    """HF.NODE, and the counts of subscribers."""
     node_id = other.info()["raft_node_id"]
     assert f"raft_node_id:{node_id}\r\n".encode() in asking.call("HF.NODE", node_id, "INFO", "raft")
     subscriber = other.conn()
@@ -344,8 +275,8 @@ def messages_arrive(asking, other, channel):
     subscriber.close()
 
 
-def requests_cross_releases(old):
-    with patient_cluster(old) as c:
+def test_requests_cross_releases():
+    with patient_cluster() as c:
         c.leader().call("ACL", "SETUSER", "ann", "on", ">secret", "~key*", "+@all")
         new, earlier = c.followers()
         assert new.stop() == 0
@@ -361,41 +292,5 @@ def requests_cross_releases(old):
         c.same_digest()
 
 
-def shards_need_every_member_upgraded(old):
-    def upgrade(machine):
-        assert machine.stop() == 0
-        machine.binary, machine.extra = HOLDFASTD, with_processes[machine]
-        machine.start().wait_ready()
-
-    def rebalance(machine):
-        return tool("rebalance", "--shards", "2", *at(machine))
-
-    with contextlib.ExitStack() as stack:
-        c = stack.push(Machines(3, processes=2))
-        with_processes = {machine: machine.extra for machine in c.machines}
-        for machine in c.machines:
-            machine.binary, machine.extra = old_server(old), ["--name", machine.name]
-            machine.start(wait=False)
-        a, b, last = c.machines
-        c.settle(c.machines).call("MSET", "a", 1, "b", 2)
-        upgrade(a)
-        upgrade(b)
-        for leader in last, a:
-            if c.settle(c.machines) is not leader:
-                a.call("HF.TRANSFER", leader.number)
-            before = c.settle(c.machines).info()["raft_commit_index"]
-            for machine in a, last:
-                code, out, errors = rebalance(machine)
-                assert (code, out) == (1, "") and "upgrade" in errors, (leader.name, machine.name, code, out, errors)
-            assert c.settle(c.machines).info()["raft_commit_index"] == before and level(a) == old
-        upgrade(last)
-        c.wait_idle(3)
-        code, out, errors = rebalance(a)
-        assert code == 0 and "Done: 2 shards" in out, (code, out, errors)
-        assert [last.nodes[1].call("GET", key) for key in "ab"] == [b"1", b"2"]
-
-
 if __name__ == "__main__":
-    run_tests([t for k, v in sorted(globals().items()) if k.startswith("test_") for t in for_each_release(v)] +
-              for_each_release(requests_cross_releases, levels_from(4)) +
-              for_each_release(shards_need_every_member_upgraded, [5]))
+    run_tests([test for name, test in sorted(globals().items()) if name.startswith("test_")])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Topics, groups, open transactions, tables, a tier and an archive of the releases since 0.3.0, through a rolling
+"""Topics, groups, open transactions, tables, a tier and an archive of the last release, through a rolling
 upgrade, a return to that release, a crash and a restore.
 Run: HOLDFASTD=build/holdfastd [MINIO=path] tests/cluster/test_upgrade_data.py [part of a test's name ...]"""
 import os
@@ -9,11 +9,10 @@ import tiers
 from archives import Bucket, Directory, start_archive, take_base, wait_archived
 from harness import CLEAN, HOLDFASTD, Cluster, at, run_tests, wait_for
 from hrana_wire import Stream
-from kafka_clients import (ALTER, BROKER, COMMIT, DESCRIBE, HEARTBEAT, JOIN, SYNC, TOPIC, TRANSACTIONAL, Producer, ask,
-                           create, new)
+from kafka_clients import COMMIT, HEARTBEAT, JOIN, SYNC, TRANSACTIONAL, Producer, ask
 from kafka_wire import API_VERSIONS, INIT_PRODUCER_ID, Kafka, batch
-from releases import finalize, for_each_release, level, level_after_upgrade, levels_from, old_server, old_tool
-from replies import checked_pipeline, error_of, rows
+from releases import LAST_LEVEL, finalize, level, old_server, old_tool
+from replies import checked_pipeline, rows
 from stores import BUCKET, KEY, SECRET
 from tenant_data import CHANGED, FAR_SECONDS, KEYS, OPTIONS as TENANT_OPTIONS, Tenant
 from tool_runs import succeed
@@ -32,8 +31,8 @@ COUNTS = """SELECT (SELECT count(*) FROM orders WHERE note LIKE 'order %'), (SEL
 RECORDS = 10  # of each step; a segment has 8
 
 
-def old_cluster(n, store, old):
-    """The tier is in the same kind of store as the archive, and has the settings that 0.3.0 knows."""
+def old_cluster(n, store):
+    """The tier is in the same kind of store as the archive."""
     store.encrypt()
     if isinstance(store, Bucket):
         options = ["--tier-url", f"{store.minio.endpoint}/{BUCKET}/tier", "--tier-access-key", KEY,
@@ -41,8 +40,8 @@ def old_cluster(n, store, old):
     else:
         options = ["--tier-url", os.path.join(store.scratch, "tier")]
         os.mkdir(options[1])
-    extra = [*(TENANT_OPTIONS if old >= 6 else ["--commit-interval", "50"]), *options, *store.node_options]
-    return Cluster(n, extra, binary=old_server(old)).with_kafka().with_sql()
+    extra = [*TENANT_OPTIONS, *options, *store.node_options]
+    return Cluster(n, extra, binary=old_server()).with_kafka().with_sql()
 
 
 def values(node, topic, *options):
@@ -50,8 +49,7 @@ def values(node, topic, *options):
 
 
 class Content:
-    """Data of every kind that level 5 added, and level 6 if the cluster has it. A group has a member, and a transaction
-    is open until finish()."""
+    """Topics, tables and keys. A group has a member, and a transaction is open until finish()."""
 
     def __init__(self, c, store):
         self.c, self.steps, self.moments = c, 0, []
@@ -62,7 +60,7 @@ class Content:
             node.call("HF.TOPIC", "CREATE", topic)
         for statement in SCHEMA:
             node.call("SQL.EXEC", statement)
-        self.tenant = Tenant("tenant", node) if level(node) >= 6 else None
+        self.tenant = Tenant("tenant", node)
 
         kafka = Kafka(node.kafka_port)
         self.idempotent = kafka.call(INIT_PRODUCER_ID, 0, "si", (None, 60000), "ihqh")[2:]
@@ -91,17 +89,15 @@ class Content:
             assert kafka.produce("once", 0, batch([b"%d" % n], *self.idempotent, n)) == (0, n)
         assert ask(kafka, COMMIT, 5, 3, "readers", self.generation, self.member,
                    [("t", [(0, self.steps, None)])]) == ([("t", [(0, 0)])],)
-        if self.tenant:
-            self.tenant.step(through, through)
+        self.tenant.step(through, through)
         self.moments.append(wait_archived(self.c))
         for node in self.c.nodes:
             self.check(node)
         self.c.same_digest()
 
     def wait_stored(self):
-        """Some records are only in the tier, and from level 6 on some keys are in sorted runs."""
-        if self.tenant:
-            self.tenant.make_runs(self.c.nodes)
+        """Some records are only in the tier, and some keys are in sorted runs."""
+        self.tenant.make_runs(self.c.nodes)
         wait_for("a segment that is only in the tier", lambda: tiers.segments(self.c.leader())[0]["state"] == "remote")
 
     def check(self, node):
@@ -111,8 +107,7 @@ class Content:
         assert node.call("HF.GROUP", "OFFSET", "readers", "t", 0) == self.steps
         assert values(node, "open") == [] and values(node, "open", "UNCOMMITTED") == [b"aborted", b"pending"]
         assert node.call("HF.GROUP", "OFFSET", "g", "t", 0) is None
-        if self.tenant:
-            self.tenant.check(node)
+        self.tenant.check(node)
 
     def finish(self, node):
         """The member is still in its generation, and the transaction that the old release opened commits."""
@@ -128,8 +123,7 @@ class Content:
         self.producer.kafka = kafka = Kafka(node.kafka_port)
         assert ask(kafka, HEARTBEAT, 2, 1, "readers", self.generation, self.member) != (0,)
         assert self.producer.end(True) != 0 and values(node, "open") == []
-        if self.tenant:
-            self.tenant.check_fenced(node)
+        self.tenant.check_fenced(node)
         assert rows(node, "PRAGMA integrity_check") == [[b"ok"]]
 
     def check_archive(self, store, moments):
@@ -153,13 +147,13 @@ def lead(c, node):
     assert c.settle() is node
 
 
-def wait_held_level(c, old):
+def wait_held_level(c):
     c.settle()
-    assert all(level(node) == level_after_upgrade(old) for node in c.nodes)
+    assert all(level(node) == LAST_LEVEL for node in c.nodes)
 
 
-def rolling_upgrade(store, old):
-    with old_cluster(3, store, old) as c:
+def rolling_upgrade(store):
+    with old_cluster(3, store) as c:
         content = Content(c, store)
         first, second, third = c.nodes
         for node in c.nodes:
@@ -171,17 +165,17 @@ def rolling_upgrade(store, old):
             lead(c, leader)
             content.step(follower)
         take_base(c)
-        restart_as(first, old_server(old))  # it reads what the new release wrote below the new level
+        restart_as(first, old_server())  # it reads what the new release wrote below the new level
         lead(c, first)
         content.step(first)
-        subprocess.run([old_tool(old), "archive", "verify", store.url, *store.tool_options], check=True,
+        subprocess.run([old_tool(), "archive", "verify", store.url, *store.tool_options], check=True,
                        stdout=subprocess.DEVNULL, env={**CLEAN, **store.env, "TMPDIR": store.scratch})
-        assert any("/segments/" in name for name in store.names()) == (old >= 6)
+        assert any("/segments/" in name for name in store.names())
 
         for node in c.nodes:
-            assert level(node) == old
+            assert level(node) == LAST_LEVEL
             restart_as(node, HOLDFASTD)
-        wait_held_level(c, old)
+        wait_held_level(c)
         lead(c, third)
         content.step(second)
         take_base(c)
@@ -192,19 +186,19 @@ def rolling_upgrade(store, old):
         content.check_archive(store, [content.moments[0], content.moments[4], *content.moments[-2:], wait_archived(c)])
 
 
-def test_rolling_upgrade_in_a_directory(old):
+def test_rolling_upgrade_in_a_directory():
     with Directory() as store:
-        rolling_upgrade(store, old)
+        rolling_upgrade(store)
 
 
-def test_rolling_upgrade_in_a_bucket(old):
-    old_server(old)  # if the release is not available, the test is skipped before minio starts
+def test_rolling_upgrade_in_a_bucket():
+    old_server()  # if the release cannot be built, the test is skipped before minio starts
     with Bucket() as store:
-        rolling_upgrade(store, old)
+        rolling_upgrade(store)
 
 
-def test_the_new_release_applies_the_journal_of_the_old_one(old):
-    with Directory() as store, old_cluster(3, store, old) as c:
+def test_the_new_release_applies_the_journal_of_the_old_one():
+    with Directory() as store, old_cluster(3, store) as c:
         content = Content(c, store)
         for node in c.nodes:
             content.step(node)
@@ -216,7 +210,7 @@ def test_the_new_release_applies_the_journal_of_the_old_one(old):
         for node in c.nodes:
             node.binary = HOLDFASTD
             node.start()
-        wait_held_level(c, old)
+        wait_held_level(c)
         content.step(c.followers()[0])
         finalize(c.nodes)
         content.step(c.leader())
@@ -224,14 +218,14 @@ def test_the_new_release_applies_the_journal_of_the_old_one(old):
         content.check_archive(store, content.moments[-3:])
 
 
-def test_a_backup_and_an_archive_of_the_old_release_are_restored(old):
-    with Directory() as store, old_cluster(1, store, old) as c:
+def test_a_backup_and_an_archive_of_the_old_release_are_restored():
+    with Directory() as store, old_cluster(1, store) as c:
         content, node, backup = Content(c, store), c.nodes[0], os.path.join(c.dir, "backup.zst")
         for _ in range(3):
             content.step(node)
         content.wait_stored()
         wait_archived(c)
-        subprocess.run([old_tool(old), "backup", *at(node), "--out", backup], check=True, capture_output=True,
+        subprocess.run([old_tool(), "backup", *at(node), "--out", backup], check=True, capture_output=True,
                        env=CLEAN)
         node.binary, node.is_alone = HOLDFASTD, True
         node.kill()
@@ -243,7 +237,7 @@ def test_a_backup_and_an_archive_of_the_old_release_are_restored(old):
             node.kill()
             node.dir = f"{c.dir}/{name}"
             node.start()
-            wait_held_level(c, old)
+            wait_held_level(c)
             content.check(node)
             wait_archived(c)  # the new history needs a base before the upgrade can be finalized
             finalize(c.nodes)
@@ -251,7 +245,7 @@ def test_a_backup_and_an_archive_of_the_old_release_are_restored(old):
             content.check_fenced(node)
 
 
-def test_keys_in_sorted_runs_of_the_old_release_expire(old):
+def test_keys_in_sorted_runs_of_the_old_release_expire():
     """The table has an older value of each key, which must not return when the key expires."""
     def names(kind):
         return [f"key{n}" for n in range(kind, KEYS, KEYS // CHANGED)]
@@ -269,7 +263,7 @@ def test_keys_in_sorted_runs_of_the_old_release_expire(old):
         assert set(node.call("MGET", *names(far))) == {b"new"}
         succeed("check", *at(node))
 
-    with Cluster(1, TENANT_OPTIONS, binary=old_server(old)) as c:
+    with Cluster(1, TENANT_OPTIONS, binary=old_server()) as c:
         node, (far, soon, leased, leased_longer) = c.leader(), range(4)
         leases = {kind: node.call("HF.LEASE", "GRANT", 3600000) for kind in (leased, leased_longer)}
         for first in range(0, KEYS, 500):
@@ -283,7 +277,7 @@ def test_keys_in_sorted_runs_of_the_old_release_expire(old):
         assert int(in_table) < len(names(far)), "no sorted run has a key that expires"
         node.binary = HOLDFASTD
         node.start()
-        wait_held_level(c, old)
+        wait_held_level(c)
         node.call("HF.LEASE", "REVOKE", leases[leased])
         wait_deleted(soon, leased)
         finalize(c.nodes)
@@ -291,41 +285,5 @@ def test_keys_in_sorted_runs_of_the_old_release_expire(old):
         wait_deleted(soon, leased, leased_longer)
 
 
-def test_the_settings_of_topics_wait_for_the_new_level():
-    with Cluster(2, binary=old_server(5)).with_kafka() as c:
-        new_node, old_node = c.nodes
-        lz4 = new("lz4", settings=[("compression.type", "lz4")])
-        old_node.call("HF.PRODUCE", "__consumer_offsets", "VALUE", "v")
-        new_node.extra += ["--log.retention.ms", "-1"]
-        restart_as(new_node, HOLDFASTD)
-        for leader in c.nodes:
-            lead(c, leader)
-            for node in c.nodes:
-                k = Kafka(node.kafka_port)
-                wanted = [(BROKER, "1", ["num.partitions"]), (TOPIC, "__consumer_offsets", ["retention.ms"])]
-                assert [r[4][0][1] for r in k.ask(DESCRIBE, 1, wanted, True)[1]] == ["1", "604800000"]
-                assert k.ask(ALTER, 1, [(BROKER, "", [("num.partitions", 0, "2")])], False)[1][0][0] == 42
-                assert create(k, lz4) == [40]
-                k.close()
-        assert "feature level" in error_of(new_node, "CONFIG", "SET", "log.retention.ms", "5")
-        for name in "log.retention.ms", "topic-retention-ms":
-            assert new_node.call("CONFIG", "GET", name)[1] == b"604800000"
-        c.same_digest()
-
-        restart_as(old_node, HOLDFASTD)
-        wait_held_level(c, 5)
-        lead(c, new_node)
-        wait_for("the default", lambda: old_node.call("CONFIG", "GET", "log.retention.ms")[1] == b"-1")
-        k = Kafka(old_node.kafka_port)
-        assert create(k, lz4) == [0] and k.produce("__consumer_offsets", 0, batch([b"w"])) == (0, 1)
-        k.close()
-        c.same_digest()
-
-
 if __name__ == "__main__":
-    tests = (test_rolling_upgrade_in_a_directory, test_rolling_upgrade_in_a_bucket,
-             test_the_new_release_applies_the_journal_of_the_old_one,
-             test_a_backup_and_an_archive_of_the_old_release_are_restored)
-    run_tests([*(each for test in tests for each in for_each_release(test, levels_from(5))),
-               *for_each_release(test_keys_in_sorted_runs_of_the_old_release_expire, levels_from(7)),
-               test_the_settings_of_topics_wait_for_the_new_level])
+    run_tests([test for name, test in list(globals().items()) if name.startswith("test_")])

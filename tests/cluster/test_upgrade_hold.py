@@ -12,7 +12,7 @@ import subprocess
 
 from archives import Directory, status
 from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, Cluster, at, need_crash_points, run_tests, tool, wait_for
-from releases import AUTOMATIC_LEVEL, LAST_LEVEL, NEW_LEVEL, level, old_server, old_tool
+from releases import LAST_LEVEL, NEW_LEVEL, level, old_server, old_tool
 from replies import outcome, rows
 from shards import Machines, Sharded
 from tenant_data import KEYS, OPTIONS, Tenant
@@ -26,15 +26,15 @@ DAY = 86400
 
 def run_old(*args):
     """The tool of the last release, which must succeed."""
-    p = subprocess.run([old_tool(LAST_LEVEL), *map(str, args)], capture_output=True, text=True, timeout=4 * PATIENCE,
+    p = subprocess.run([old_tool(), *map(str, args)], capture_output=True, text=True, timeout=4 * PATIENCE,
                        env=CLEAN, stdin=subprocess.DEVNULL)
     assert p.returncode == 0, (args, p.returncode, p.stdout, p.stderr)
     return p.stdout
 
 
-def old_cluster(shards=1, voters=1, room=0, old=LAST_LEVEL):
+def old_cluster(shards=1, voters=1, room=0):
     c = Sharded(shards, voters, OPTIONS, room).with_kafka()
-    c.binary = old_server(old)
+    c.binary = old_server()
     for node in c.nodes:
         node.binary = c.binary
     return c
@@ -86,7 +86,7 @@ def restored(run, n_shards, *source):
         machine.start()
         c.settle_shards(n_shards)
         assert machine.stop() == 0
-    machine.binary = old_server(LAST_LEVEL)
+    machine.binary = old_server()
     with c:
         c.settle_shards(n_shards)
         yield c.nodes[0]
@@ -145,7 +145,7 @@ def test_the_last_release_opens_all_that_was_written_during_the_hold():
         sync(c)
         assert levels(c) == [LAST_LEVEL] * 3
 
-        crash_and_start(c, old_server(LAST_LEVEL))
+        crash_and_start(c, old_server())
         c.same_digests()
         run_old("check", *at(first))
         run_old("archive", "verify", store.url)
@@ -169,7 +169,7 @@ def test_a_recovery_keeps_the_hold():
         succeed("recover", "--dir", node.dir, "--offset-gap", 1000, "--yes")
         node.start().wait_ready()
         sample.step(node)
-        change_release(c, c.nodes, old_server(LAST_LEVEL))
+        change_release(c, c.nodes, old_server())
         sample.check_writable(node)
 
 
@@ -202,7 +202,7 @@ def test_r800_a_split_keeps_the_hold():
         sync(c)
         succeed("backup", "--out", backup, *at(c.nodes[0]))
 
-        crash_and_start(c, old_server(LAST_LEVEL))
+        crash_and_start(c, old_server())
         content.check(c.nodes[2])
         run_old("check", *at(c.nodes[0]))
         for source in store.url, backup:  # a restored cluster adds its own history to the archive
@@ -210,11 +210,11 @@ def test_r800_a_split_keeps_the_hold():
                 content.check(node)
 
 
-def scripts_get_the_same_errors(old):
+def test_r804_a_script_does_not_know_new_commands_during_the_hold():
     """Each command gets one argument, which few accept."""
     script = ("local reply = redis.pcall(unpack(ARGV)) "
               "return redis.call('RPUSH', KEYS[1], type(reply) == 'table' and reply.err or '')")
-    with old_cluster(voters=2, old=old) as c:
+    with old_cluster(voters=2) as c:
         new = c.nodes[1]
         change_release(c, [new], HOLDFASTD)
         names = new.call("COMMAND", "LIST")
@@ -222,14 +222,6 @@ def scripts_get_the_same_errors(old):
             new.call("EVAL", script, 1, "errors", *name.split(b"|"), "other")
         assert new.call("LLEN", "errors") == len(names)
         c.same_digests()
-
-
-def test_r804_a_script_does_not_know_new_commands_during_the_hold():
-    scripts_get_the_same_errors(LAST_LEVEL)
-
-
-def test_r804_a_script_does_not_know_the_commands_of_level_8_at_level_7():
-    scripts_get_the_same_errors(7)
 
 
 def test_status_shows_the_hold_and_finalize_ends_it():
@@ -286,7 +278,7 @@ def test_status_shows_the_hold_and_finalize_ends_it():
         with restored(run_old, 1, store.url, *re.search(r"holdfast restore (.*)", out)[1].split()) as node:
             assert node.call("GET", "k") == b"last"
         assert third.stop() == 0
-        third.binary = old_server(LAST_LEVEL)
+        third.binary = old_server()
         code, said = third.run()
         assert code != 0 and re.search("newer|later", said), said
 
@@ -351,29 +343,6 @@ def test_finalize_reports_an_unknown_outcome_when_the_leader_dies():
         crash_and_start(c, HOLDFASTD)
         succeed(*FINALIZE, *at(c.nodes[0]))
         assert levels(c) == [NEW_LEVEL] * 3
-
-
-def test_an_earlier_level_rises_to_the_hold():
-    with old_cluster(shards=2, old=AUTOMATIC_LEVEL - 1) as c:
-        change_release(c, c.nodes, HOLDFASTD)
-        wait_for("the level", lambda: levels(c) == [AUTOMATIC_LEVEL] * 2)
-        crash_and_start(c, HOLDFASTD)  # a leader raises the level at its election
-        change_release(c, c.nodes, old_server(AUTOMATIC_LEVEL))
-        assert levels(c) == [AUTOMATIC_LEVEL] * 2
-
-
-def test_a_hold_of_the_last_release_continues_and_ends_in_one_step():
-    with old_cluster(voters=2, old=7) as c:
-        first, second = c.nodes
-        change_release(c, [first], old_server(LAST_LEVEL))
-        change_release(c, [second], HOLDFASTD)
-        assert f"held at level 7; 1 of 2 nodes support level {NEW_LEVEL}" in succeed("status", *at(first))
-        refuse("node a runs an earlier release", *FINALIZE, *at(second))
-        change_release(c, [first], HOLDFASTD)
-        assert levels(c) == [7] * 2
-        succeed(*FINALIZE, *at(first))
-        assert levels(c) == [NEW_LEVEL] * 2
-        assert first.info("stats")["apply_steps"] == "0"  # R821
 
 
 def test_the_tool_of_the_last_release_finalizes_and_the_limit_of_steps_stays():

@@ -230,7 +230,7 @@ def there_and_back(n_shards):
         raise Skip("needs KAFKA_PYTHON")
     c = Machines(3, processes=n_shards + 1, shards=n_shards).with_kafka().with_sql()
     for machine in c.machines:
-        machine.binary = old_server(LAST_LEVEL)
+        machine.binary = old_server()
     with c, contextlib.ExitStack() as load:
         first, nodes = c.machines[0], [node for node in c.nodes if node.index < n_shards]
         tags = [add_application(c, shard) for shard in range(n_shards)]
@@ -241,14 +241,14 @@ def there_and_back(n_shards):
         kafka = load.enter_context(KafkaClients(c, n_shards))
         clients = [*writers, kafka]
 
-        for binary in HOLDFASTD, old_server(LAST_LEVEL), HOLDFASTD:
+        for binary in HOLDFASTD, old_server(), HOLDFASTD:
             change_release(binary)
         wait_for_status(first, "upgrade: held")
         succeed("upgrade", "finalize", "--yes", *at(first))
         assert {level(node) for node in nodes} == {NEW_LEVEL}
         wait_for_writes(clients)
         for words in ("status",), ("shard", "list"), ("topic", "list"), ("group", "list"), ("database", "list"):
-            subprocess.run([old_tool(LAST_LEVEL), *words, *at(first)], env=CLEAN, stdout=subprocess.DEVNULL, check=True)
+            subprocess.run([old_tool(), *words, *at(first)], env=CLEAN, stdout=subprocess.DEVNULL, check=True)
 
         if n_shards > 1:
             n_shards += 1

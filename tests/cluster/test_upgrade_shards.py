@@ -12,18 +12,13 @@ from archives import Directory, status
 from extension import Program, uri
 from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, at, run_tests, wait_for
 from load import Load
-from releases import (AUTOMATIC_LEVEL, ELECTION_TIMEOUT_MS, NEW_LEVEL, PATIENT, finalize, for_each_release, level,
-                      level_after_upgrade, levels_from, old_library, old_server, old_tool)
+from releases import (ELECTION_TIMEOUT_MS, LAST_LEVEL, NEW_LEVEL, PATIENT, finalize, level, old_library, old_server,
+                      old_tool)
 from replies import error_of, rows
-from shards import Machines, Sharded, format_slots, parse_slots, slot_of
+from shards import Machines, Sharded, parse_slots, slot_of
 from tenant_data import OPTIONS, Tenant
 from tenant_sample import Sample
 from tenants import create, login, name_in, password_of
-from tool_runs import refuse
-
-LEVEL_OF_SHARDS = 6
-LEVEL_OF_TENANTS = 7
-LEVEL_OF_EXTENSION = 7
 
 
 def run(program, *args):
@@ -34,11 +29,11 @@ def run(program, *args):
     return p.stdout
 
 
-def old_machines(n, old, extra=()):
+def old_machines(n, extra=()):
     """Each machine has a node of both shards."""
     c = Machines(n, processes=2, shards=2, extra=[*OPTIONS, *extra]).with_kafka()
     for machine in c.machines:
-        machine.binary = old_server(old)
+        machine.binary = old_server()
     return c
 
 
@@ -69,9 +64,9 @@ def wait_levels(c, *expected):
         raise AssertionError(f"{e}: {levels()}") from None
 
 
-def wait_held(c, old):
-    """For two shards that were upgraded from this level."""
-    wait_levels(c, *[level_after_upgrade(old)] * 2)
+def wait_held(c):
+    """For two shards."""
+    wait_levels(c, LAST_LEVEL, LAST_LEVEL)
 
 
 def wait_linked(c):
@@ -91,17 +86,15 @@ def lead(c, shard, node):
 
 
 class Content:
-    """Data in each shard, with a tenant if the feature level allows that, and common state."""
+    """Data and a tenant in each shard, and common state."""
 
     def __init__(self, c):
         self.steps, self.samples = 0, []
         self.tenants = [Tenant(c.key_in(shard["id"], "tenant"), c.members_of(shard["id"])[0])
                         for shard in c.listing()["shards"]]
-        if level(c.nodes[0]) >= LEVEL_OF_TENANTS:
-            self.add_realms(c)
+        self.add_realms(c)
 
     def add_realms(self, c):
-        """Requires LEVEL_OF_TENANTS."""
         prefix = f"realm{len(self.samples)}-"
         for shard in c.listing()["shards"]:
             name = name_in(c, shard["id"], prefix)
@@ -164,7 +157,7 @@ class Content:
                 assert c.nodes[0].call("INCR", tenant.name) == 1
 
 
-def rolling_upgrade_under_load(old):
+def test_rolling_upgrade_under_load():
     def change_release(machine, binary):
         begin = time.monotonic()
         assert machine.stop() == 0
@@ -175,7 +168,7 @@ def rolling_upgrade_under_load(old):
         for load in loads:
             load.wait(20)
 
-    with Directory() as store, old_machines(3, old, PATIENT) as c, contextlib.ExitStack() as stack:
+    with Directory() as store, old_machines(3, PATIENT) as c, contextlib.ExitStack() as stack:
         first, second, third = c.machines
         c.call("CONFIG", "SET", "election-timeout", ELECTION_TIMEOUT_MS)
         content, changes = Content(c), []
@@ -200,20 +193,18 @@ def rolling_upgrade_under_load(old):
 
         # The earlier release reads what this one has written below the new level.
         content.make_runs(c)
-        change_release(first, old_server(old))
+        change_release(first, old_server())
         lead(c, 0, first.nodes[0])
         wait_linked(c)
         content.step(c, first)
         content.check(*first.nodes)
         sync(c)
-        run(old_tool(old), "archive", "verify", store.url)
+        run(old_tool(), "archive", "verify", store.url)
 
         for machine in c.machines:
-            wait_levels(c, old, old)
-            if old < LEVEL_OF_TENANTS:
-                refuse("upgrade", "tenant", "create", "early", *at(first))
+            wait_held(c)
             change_release(machine, HOLDFASTD)
-        wait_held(c, old)
+        wait_held(c)
         wait_linked(c)
         content.add_realms(c)
         content.step(c, third.nodes[1])
@@ -237,74 +228,8 @@ def rolling_upgrade_under_load(old):
         content.check_restored(2, store.url, NEW_LEVEL)
 
 
-def each_shard_raises_its_level_and_shard_0_is_last(old):
-    """R207. Each shard has one voter, so it rises to AUTOMATIC_LEVEL as soon as that node is upgraded."""
-    def change_release(node, binary):
-        assert node.stop() == 0
-        node.binary = binary
-        node.start().wait_ready()
-        wait_linked(c)
-
-    def work():
-        for node in c.nodes[:2]:
-            content.step(c, node)
-        content.check(*c.nodes[1:3])
-
-    c = Sharded(1, voters=1, extra=OPTIONS, room=3).with_kafka()
-    c.binary = c.nodes[0].binary = old_server(old)
-    with c:
-        c.split()
-        content = Content(c)
-        first, second, third = *c.nodes, c.add_idle("a")
-        change_release(second, HOLDFASTD)
-        wait_levels(c, old, AUTOMATIC_LEVEL)
-        assert second.call("HF.SESSION", "CLOSE", second.call("HF.SESSION", "OPEN")) == 1
-        refuse("upgrade", "tenant", "create", name_in(c, 1), *at(second))
-        subscriber = second.conn()
-        subscriber.call("SUBSCRIBE", "news")
-        assert "until all nodes are upgraded" in error_of(second, "CLIENT", "TRACKING", "ON")
-
-        # A node of the earlier release can join only the shard that still has its level.
-        wait_for("the idle node", lambda: c.listing()["idle"])
-        for node in first, second:
-            assert "upgrade it first" in error_of(node, "HF.SHARD", "ASSIGN", third.name, 1)
-        c.split(parent=0, nodes=[third])
-        wait_levels(c, old, AUTOMATIC_LEVEL, old)
-        work()
-
-        # A leader raises the level directly after its election, so the writes would follow that entry.
-        change_release(first, HOLDFASTD)
-        work()
-        assert [level(node) for node in c.nodes] == [old, AUTOMATIC_LEVEL, old]
-        for node in first, second:
-            assert "needs feature level 7" in error_of(node, "HF.TENANT", "CREATE", "early", "password")
-            refuse("upgrade", "tenant", "create", name_in(c, 1), *at(node))
-        backup = os.path.join(c.dir, "backup")
-        run(HOLDFAST, "backup", "--out", backup, *at(third))
-        content.check_restored(3, backup, AUTOMATIC_LEVEL)
-        change_release(first, old_server(old))
-        change_release(first, HOLDFASTD)
-
-        change_release(third, HOLDFASTD)
-        wait_levels(c, *[AUTOMATIC_LEVEL] * 3)
-        wait_for("all shards to count", lambda: all(n.call("PUBSUB", "NUMSUB", "news")[1] == 1 for n in c.nodes))
-        assert second.call("CLIENT", "TRACKING", "ON") == "OK"
-        run(HOLDFAST, "tenant", "create", "early", *at(second))
-        content.add_realms(c)
-        c.binary = HOLDFASTD
-        tenant = content.tenants[1]
-        c.split(parent=1, slots=format_slots([slot_of(tenant.name)]))
-        wait_levels(c, *[AUTOMATIC_LEVEL] * 4)
-        work()
-
-        assert second.stop() == 0
-        second.binary = old_server(old)
-        code, output = second.run()
-        assert code > 0 and "newer release" in output, (code, output)
-
-
-def data_backups_and_archives_open(old):
-    with Directory() as store, old_machines(1, old) as c:
+def test_data_backups_and_archives_open():
+    with Directory() as store, old_machines(1) as c:
         machine, content = c.machines[0], Content(c)
         start_archive(c, store)
         for node in c.nodes:
@@ -312,7 +237,7 @@ def data_backups_and_archives_open(old):
         content.make_runs(c)
         take_bases(c)
         backup = os.path.join(c.dir, "backup")
-        run(old_tool(old), "backup", "--out", backup, *at(machine))
+        run(old_tool(), "backup", "--out", backup, *at(machine))
         in_backup = copy.deepcopy(content)
 
         c.call("CONFIG", "SET", "commit-interval", 60000)  # the next step is only in the journal and the archive's log
@@ -324,7 +249,7 @@ def data_backups_and_archives_open(old):
         machine.binary = HOLDFASTD
         machine.start()
         c.settle_shards(2)
-        wait_held(c, old)
+        wait_held(c)
         content.check(*c.nodes)
         content.step(c, machine)
         finalize(c.nodes)
@@ -335,8 +260,8 @@ def data_backups_and_archives_open(old):
 
         # These come last, because a restored cluster adds its own histories to the archive.
         content.check_restored(2, store.url, NEW_LEVEL)
-        in_backup.check_restored(2, backup, level_after_upgrade(old))
-        in_archive.check_restored(2, archive, level_after_upgrade(old))
+        in_backup.check_restored(2, backup, LAST_LEVEL)
+        in_archive.check_restored(2, archive, LAST_LEVEL)
 
 
 def upgrade(c):
@@ -348,7 +273,7 @@ def upgrade(c):
     c.settle_shards(2)
 
 
-def exports_of_tenants_are_imported(old):
+def test_exports_of_tenants_are_imported():
     """Each import replaces later writes, or creates the tenant in the other shard."""
     def import_all(prefix):
         for shard, exported in enumerate(samples):
@@ -363,13 +288,13 @@ def exports_of_tenants_are_imported(old):
                 assert conn.call("LRANGE", "steps", 0, -1) == notes
                 assert rows(conn, "SELECT note FROM steps ORDER BY n") == [[note] for note in notes]
 
-    with old_machines(1, old) as c:
+    with old_machines(1) as c:
         node = c.nodes[0]
         samples = [Sample(node, name_in(c, shard)) for shard in (0, 1)]
         for sample in samples:
-            run(old_tool(old), "tenant", "export", sample.name, "--out", os.path.join(c.dir, sample.name), *at(node))
+            run(old_tool(), "tenant", "export", sample.name, "--out", os.path.join(c.dir, sample.name), *at(node))
         upgrade(c)
-        wait_held(c, old)
+        wait_held(c)
         import_all("held")
         finalize(c.nodes)
         import_all("finalized")
@@ -377,7 +302,7 @@ def exports_of_tenants_are_imported(old):
             sample.check_writable(node)
 
 
-def the_extension_of_the_old_release_keeps_working(old):
+def test_the_extension_of_the_old_release_keeps_working():
     """One process uses a named database in shard 0 and a tenant in shard 1, with old and with new connections."""
     def work(stage, n):
         for (path, conn, prefix), kept in zip(targets, connections):
@@ -398,7 +323,7 @@ def the_extension_of_the_old_release_keeps_working(old):
         return [(uri(name), node.conn(), ["DATABASE", name]),
                 (uri(user=tenant, password=password_of(tenant)), login(node, tenant), [])]
 
-    with old_machines(1, old) as c, Program(c, LD_PRELOAD=old_library(old)) as program:
+    with old_machines(1) as c, Program(c, LD_PRELOAD=old_library()) as program:
         node, name, tenant = c.nodes[0], c.key_in(0), name_in(c, 1)
         node.call("SQL.DATABASE", "CREATE", name)
         create(node, tenant)
@@ -406,14 +331,14 @@ def the_extension_of_the_old_release_keeps_working(old):
         connections = [program.connect(path) for path, _, _ in targets]
         work("old", 1)
         upgrade(c)
-        wait_held(c, old)
+        wait_held(c)
         targets = connect()
         work("held", 2)
         finalize(c.nodes)
         work("finalized", 3)
 
 
-def a_cluster_without_tenants_has_the_same_rows(old):
+def test_a_cluster_without_tenants_has_the_same_rows():
     def rows_of(binary):
         c = Sharded(1, voters=1, room=1)
         c.binary = c.nodes[0].binary = binary
@@ -431,43 +356,9 @@ def a_cluster_without_tenants_has_the_same_rows(old):
             return {(shard, row) for shard in (0, 1)
                     for row in run(HOLDFAST, "sql", saved, "--shard", shard, query).splitlines()}
 
-    added = rows_of(HOLDFASTD) - rows_of(old_server(old))
+    added = rows_of(HOLDFASTD) - rows_of(old_server())
     assert {row for _, row in added} <= {"apply.default-bytes", "passwords.replicated", "deletions"}, added
 
 
-def requests_keep_their_limits(old):
-    """R779. The script exceeds its steps only if the collector counts."""
-    script = ("local t = {} for i = 1, 16384 do t[i] = {} end collectgarbage('setpause', 0) "
-              "collectgarbage('setstepmul', 0) collectgarbage() for i = 1, 300 do local x = {} end return 1")
-    warning = "does not limit the memory of a request"
-    for choice in ("CONFIG", "SET", "apply-memory", 0), ("HF.TENANT", "CREATE", "first", "password"):
-        with old_machines(1, old) as c:
-            keys = [c.key_in(0), c.key_in(1)]
-            c.call("CONFIG", "SET", "script-steps", 2000000)
-            for expected in AUTOMATIC_LEVEL, NEW_LEVEL:  # the second start is a restart
-                if expected == NEW_LEVEL:
-                    finalize(c.nodes)
-                before = c.nodes[1].log_text().count(warning)
-                upgrade(c)
-                wait_levels(c, expected, expected)
-                for node, key in zip(c.nodes, keys):
-                    assert node.call("EVAL", script, 1, key) == 1
-                    assert node.info("stats")["apply_memory"] == "0"
-                wait_for("the warning", lambda: c.nodes[1].log_text().count(warning) > before)
-            c.call(*choice)
-            for node, key in zip(c.nodes, keys):
-                wait_for("the default", lambda node=node: node.info("stats")["apply_memory"] != "0")
-                assert "script-steps" in error_of(node, "EVAL", script, 1, key)
-
-
 if __name__ == "__main__":
-    with_shards = levels_from(LEVEL_OF_SHARDS)
-    below_the_hold = [known for known in with_shards if known < AUTOMATIC_LEVEL]
-    tests = {rolling_upgrade_under_load: with_shards,
-             each_shard_raises_its_level_and_shard_0_is_last: below_the_hold,
-             data_backups_and_archives_open: with_shards,
-             exports_of_tenants_are_imported: levels_from(LEVEL_OF_TENANTS),
-             the_extension_of_the_old_release_keeps_working: levels_from(LEVEL_OF_EXTENSION),
-             a_cluster_without_tenants_has_the_same_rows: with_shards,
-             requests_keep_their_limits: below_the_hold}
-    run_tests([each for test, levels in tests.items() for each in for_each_release(test, levels)])
+    run_tests([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -109,7 +109,7 @@ def test_errors_undo_what_redis_lacks():
 def test_the_rules_begin_when_the_upgrade_is_finalized():
     c = Cluster(1)
     node = c.node(1)
-    c.binary = node.binary = old_server(LAST_LEVEL)
+    c.binary = node.binary = old_server()
     with c:
         wait_for("the level of the release", lambda: level(node) == LAST_LEVEL)
         prepare(node.conn())

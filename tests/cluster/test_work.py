@@ -4,11 +4,10 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_work.py [part of a test's name
 import itertools
 
 from harness import PATIENCE, Cluster, ReplyError, only_in_full, run_tests, wait_for
-from releases import finalize, old_server
 from replies import error_of, outcome, pipeline, rows
 from shards import Sharded
-from tenants import create, info, login, name_in
-from tool_runs import refuse, succeed
+from tenants import create, login, name_in
+from tool_runs import succeed
 
 LOWEST, DEFAULT = 5000000, 100000000
 JOBS = 20000  # a pass over them takes 100,000 steps
@@ -128,58 +127,6 @@ def test_deletions_and_flushes_are_never_refused():
         assert is_refused(multi(conn, ("DEL", *keys)))
         assert conn.call("DEL", *keys) == len(keys)
         assert conn.call("FLUSHDB") == conn.call("FLUSHALL") == "OK"
-
-
-def test_an_upgraded_cluster_refuses_nothing_new_until_a_limit_is_set():
-    cluster = Cluster(1)
-    node = cluster.nodes[0]
-    new, node.binary = node.binary, old_server(7)
-    server = ("--server", f"127.0.0.1:{node.port}")
-    slow = [CANCEL] * 1100
-    with cluster as c:
-        wait_for("the level", lambda: with_jobs(c.leader(), "acme"))
-        assert node.stop() == 0
-        node.binary = new
-        node.start().wait_ready()
-        assert "finalize" in error_of(node.conn(), "CONFIG", "SET", "apply-steps", 0)
-        refuse("finalize", "tenant", "limit", "acme", "--max-steps", LOWEST, *server)
-        assert "max-steps" not in info(node, "acme")
-        finalize(c.nodes)
-
-        conn = login(node, "acme")
-        assert multi(conn, *slow) == [0] * len(slow)
-        assert conn.call("EVAL", COLLIDE + "local x for i = 1, 1e5 do x = t[2^52] end return 1", 0, 1000) == 1
-        assert "50000000 steps that a tenant may use" in error_of(conn, "EVAL", LOOP, 0, DEFAULT * 3 // 4)
-        assert stat(node, "apply_steps") == 0 and "CONFIG SET apply-steps 0" in succeed("status", *server)
-        limited = with_jobs(node, "limited", "MAX-STEPS", LOWEST)
-        assert is_refused(multi(limited, *slow))
-
-        node.call("CONFIG", "SET", "apply-steps", 0)
-        assert is_refused(multi(conn, *slow))
-        assert stat(node, "apply_steps") == DEFAULT and "apply-steps" not in succeed("status", *server)
-
-
-def test_without_a_limit_read_only_scripts_share_the_steps_of_a_transaction_on_every_node():
-    """R588"""
-    cluster = Cluster(3)
-    new = cluster.nodes[0].binary
-    for node in cluster.nodes:
-        node.binary = old_server(7)
-    with cluster as c:
-        c.leader().call("CONFIG", "SET", "script-steps", 5000000)
-        create(c.leader(), "acme")
-        for node in c.nodes:
-            assert node.stop() == 0
-            node.binary = new
-            node.start()
-        c.settle()
-        conn, loop = login(c.prevent_elections().leader(), "acme"), "for i = 1, 3e6 do end "
-        reads, writes = ("EVAL_RO", loop + "return 1", 0), ("EVAL", loop + "return redis.call('INCR', 'n')", 0)
-        for command in reads, writes:
-            first, second = multi(conn, reads, command)
-            assert first == 1 and "5000000 steps" in str(second)
-        assert conn.call(*writes) == 1
-        c.same_digest()
 
 
 def test_the_default_admits_linear_commands_on_250000_elements():

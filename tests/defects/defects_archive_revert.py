@@ -5,7 +5,7 @@ UPLOAD = "src/shard/archiver/upload.c"
 
 defect("last-entry-decides", "R940", "a repeated barrier passes for the archived log",
        (UPLOAD, "    else if (u->is_decisive || ", "    else if ($last-entry-decides || u->is_decisive || "),
-       case="cluster/archive_revert test_the_last_entry_is_repeated_with_its_bytes")
+       case="cluster/stored test_an_archive_of_0_5_0_that_ends_with_the_same_barrier_has_diverged")
 
 defect("divergence-is-forgotten", "R941", "a diverged history is continued once the journal is cut",
        (UPLOAD, "    if (archiver_has_diverged(u->a))\n",

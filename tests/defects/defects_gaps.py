@@ -53,4 +53,4 @@ defect("ends-omit-open-transactions", "R454", "a replaced topic reuses the offse
 defect("gap-raises-one-shard", "R455", "recover --offset-gap raises the feature level of one shard alone",
        ("src/tool/data/recover.c", "r->raises_level = rc == 0 &&",
         "r->raises_level = !$gap-raises-one-shard && rc == 0 &&"),
-       case="cluster/gaps test_shards_of_an_earlier_release")
+       case="cluster/stored test_a_recovery_does_not_raise_one_shard_of_0_4_0")

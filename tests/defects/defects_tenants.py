@@ -90,12 +90,12 @@ defect("reaper-drops-live-realm", "R587", "the DROP of an idle hidden realm also
 defect("read-script-runs-on-one-node", "R588", "only the replying node counts the steps of a read-only script",
        (NEST, "else if (row->doc.group == HF_GROUP_SCRIPTING &&",
         "else if (!$read-script-runs-on-one-node && row->doc.group == HF_GROUP_SCRIPTING &&"),
-       case="cluster/work test_without_a_limit_read_only_scripts_share_the_steps_of_a_transaction_on_every_node")
+       case="cluster/stored test_directories_open_0_5_0_cluster")
 
 defect("read-script-has-own-steps", "R588", "each read-only script of a tenant's transaction has its own steps",
        (SCRIPT, "        w.sharing = nested->request;\n",
         "        w.sharing = $read-script-has-own-steps ? NULL : nested->request;\n"),
-       case="cluster/work test_without_a_limit_read_only_scripts_share_the_steps_of_a_transaction_on_every_node")
+       case="cluster/stored test_directories_open_0_5_0_cluster")
 
 exempt("R589", "It only bounds the duration of a compaction or cleanup, which deletes the same rows in either order.")
 

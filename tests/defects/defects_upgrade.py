@@ -52,4 +52,4 @@ defect("held-command-waits", "R803", "a command of a held level waits for its ti
 defect("script-knows-held-commands", "R804", "a script gets another error for a new command than in the last release",
        ("src/machine/script/api.c", "if (level <= HF_LEVEL_AUTOMATIC &&",
         "if (!$script-knows-held-commands && level <= HF_LEVEL_AUTOMATIC &&"),
-       case=f"{HOLD} test_r804_a_script_does_not_know_the_commands_of_level_8_at_level_7")
+       case="cluster/stored test_directories_open_0_5_0_cluster")

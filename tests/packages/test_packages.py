@@ -17,7 +17,7 @@ import time
 
 from machines import STORE, TOP, Machine, bootstrap, inside, layer, own_network, run
 from harness import Load, run_tests, same_digest, wait_for
-from releases import LAST_LEVEL, NEW_LEVEL, RELEASES as COMMITS
+from releases import LAST_COMMIT, LAST_LEVEL, NEW_LEVEL
 
 RELEASES = ["bookworm", "trixie"]
 # What the test itself brings to a plain machine: a systemd that boots it, and what the page takes for granted.
@@ -120,12 +120,11 @@ class Release:
 
     def last_release(self):
         """The server's package of the last release, which is built once and kept."""
-        out = os.path.join(STORE, f"{self.name}-{COMMITS[LAST_LEVEL]}")
+        out = os.path.join(STORE, f"{self.name}-{LAST_COMMIT}")
         if not glob.glob(f"{out}/holdfast_*.deb"):
             os.makedirs(out, exist_ok=True)
             with layer(bootstrap(self.name, "builder", prepare_builder)) as root:
-                run("git", "-C", TOP, "archive", "--prefix=source/holdfast/", "-o", f"{root}/last.tar",
-                    COMMITS[LAST_LEVEL])
+                run("git", "-C", TOP, "archive", "--prefix=source/holdfast/", "-o", f"{root}/last.tar", LAST_COMMIT)
                 inside(root, "tar xf last.tar; cd source/holdfast; dpkg-buildpackage -b -us -uc")
                 shutil.copy(*glob.glob(f"{root}/source/holdfast_*.deb"), out)
         return glob.glob(f"{out}/holdfast_*.deb")[0]

@@ -94,7 +94,7 @@ def with_peers() -> Table:
 
 def with_release() -> Table:
     import releases
-    baseline = OPTIONS.baseline or os.path.dirname(releases.old_server(releases.LAST_LEVEL, is_optimized=True))
+    baseline = OPTIONS.baseline or os.path.dirname(releases.old_server(is_optimized=True))
     rows = Table("", "Last release", "This build", "Ratio of rates", "Its quartiles", "Busiest thread's time", "Target")
 
     def add(servers: Sequence[Server], name: str, words: Sequence[str], clients: int, pipeline: int,

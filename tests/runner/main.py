@@ -75,7 +75,7 @@ def missing_rows(suites, builds):
 def run(jobs, suites, tier, progress, is_strict):
     """Returns the results, and the task of each job."""
     is_short = not progress
-    if not tasks.install_packages(jobs, is_short):
+    if not tasks.install_packages(jobs):
         return [("packages", report.Result(failures=["they could not be installed"]))], {}
     preparations, task_of = tasks.tasks_of(jobs, is_short)
     job_of = {task: job for job, task in task_of.items()}

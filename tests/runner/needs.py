@@ -100,7 +100,5 @@ NEEDS = {
     "libcurl": conda("libcurl", "libcurl=8.14", NEWER_LIBCURL="lib/libcurl.so.4"),
     # The build with the seeded defects. It implies the needs of the suites that their catalogue names.
     "defects": Need("", "python3 tests/defects/table.py --named --build-only", 400, 750),
-    "last": Need("", "HF_TEST_SHORT=1 python3 tests/cluster/releases.py", 90, 170),
-    "earlier": Need("libmicrohttpd-dev", "python3 tests/cluster/releases.py", 250, 480),
+    "last": Need("", "python3 tests/cluster/releases.py", 90, 170),
 }
-RELEASES = {"last", "earlier"}  # They are built a second time for ASan, which moves the memory of scripts.

@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 from build import folder_of, meson_tests
-from needs import BUILDS, NEEDS, PACKAGES_OF_ALL, RELEASES
+from needs import BUILDS, NEEDS, PACKAGES_OF_ALL
 from scheduler import Task
 from table import NO_BUILD, TOP, read
 
@@ -47,16 +47,14 @@ def needs_of_defects():
     return {need for suite in read() if suite.name in programs for need in suite.needs}
 
 
-def needs_of(job, is_short):
-    """Without the releases before the last in a short run, whose tests skip themselves."""
+def needs_of(job):
     implied = needs_of_defects() if "defects" in job.suite.needs else set()
-    names = (job.suite.needs | implied | {job.build}) & NEEDS.keys()
-    return sorted(names - {"earlier"} if is_short else names)
+    return sorted((job.suite.needs | implied | {job.build}) & NEEDS.keys())
 
 
-def install_packages(jobs, is_short):
+def install_packages(jobs):
     """Runs in the foreground, because sudo may ask for a password."""
-    packages = {package for job in jobs for name in needs_of(job, is_short) for package in NEEDS[name].packages.split()}
+    packages = {package for job in jobs for name in needs_of(job) for package in NEEDS[name].packages.split()}
     packages -= {package for package, program in (("nodejs", "node"), ("npm", "npm")) if shutil.which(program)}
     script = '. deploy/packages.sh && install_packages $BUILD_PACKAGES "$@"'
     return subprocess.call(["bash", "-c", script, "bash", *PACKAGES_OF_ALL.split(), *sorted(packages)], cwd=TOP) == 0
@@ -85,10 +83,9 @@ def environment(job, is_short, folder=None):
     if "defects" in job.suite.needs:  # Its cases have their usual size, and the I/O threads of their own suites.
         for variable in ("HF_TEST_IO_THREADS", *LONG_ENV):
             env.pop(variable, None)
-    # A suite of a later tier runs whole, unless that would build the earlier releases.
-    if is_short and (job.tier in ("quick", "ci") or "earlier" in job.suite.needs):
+    if is_short and job.tier in ("quick", "ci"):  # a suite of a later tier runs whole
         env["HF_TEST_SHORT"] = "1"
-    for name in needs_of(job, is_short):
+    for name in needs_of(job):
         for variable, path in NEEDS[name].env:
             if (TOP / path).exists():
                 env[variable] = f"{env['PATH']}:" * (variable == "PATH") + str(TOP / path)
@@ -154,12 +151,12 @@ def tasks_of(jobs, is_short):
     programs, suites = {}, {}
     for job in sorted(jobs, key=lambda job: -job.seconds):
         after = [] if job.build == NO_BUILD else [waits[job.build][job]]
-        for name in needs_of(job, is_short):
+        for name in needs_of(job):
             need, title, env, server = NEEDS[name], f"get {name}", "", []
-            if name in RELEASES and job.build in BUILDS:  # releases.py looks at the server
+            if name == "last" and job.build in BUILDS:  # ASan moves the memory of scripts, so it has its own build
                 title += "@asan" * (job.build == "asan")
                 env, server = f"export HOLDFASTD=build-{job.build}/holdfastd; ", after[:1]
-            elif name in RELEASES:
+            elif name == "last":
                 env = "export HOLDFASTD=/dev/null; "  # like a server without ASan
             if need.command:
                 after.append(programs.setdefault(title, shell_task(

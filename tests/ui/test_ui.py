@@ -17,7 +17,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 from harness import CLEAN, HOLDFASTD, Cluster, ReplyError, Skip, at, need_crash_points, tool, wait_for  # noqa: E402
 from operations import SMALL, cut_journals, fill  # noqa: E402
-from releases import LAST_LEVEL, old_server  # noqa: E402
+from releases import old_server  # noqa: E402
 from shards import Sharded  # noqa: E402
 from tool_runs import succeed  # noqa: E402
 
@@ -168,7 +168,7 @@ class Hands:
     def hold_upgrade(self):
         """Upgrades a second cluster, of two shards. Returns the address of its page."""
         c = self.sharded = Sharded(2, voters=1)
-        c.binary = c.nodes[0].binary = old_server(LAST_LEVEL)
+        c.binary = c.nodes[0].binary = old_server()
         self.stack.enter_context(c)
         for node in c.nodes:
             assert node.stop() == 0
