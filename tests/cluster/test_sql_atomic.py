@@ -48,7 +48,7 @@ def check_multi(c, conn):
     other = c.leader().conn()
     replies = in_multi(conn, ("SQL.EXEC", "CREATE TABLE t(id INTEGER PRIMARY KEY, v UNIQUE)"), ("SELECT", 2),
                        ("SQL.EXEC", "INSERT INTO t VALUES (7, 'a')"), ("INCR", "n"), ("SELECT", 0),
-                    ("SQL.QUERY", "SELECT last_insert_rowid(), v FROM t"))
+                       ("SQL.QUERY", "SELECT last_insert_rowid(), v FROM t"))
     assert replies[3] == 1 and replies[5][3] == [[7, b"a"]], replies
     for name, statement, error in (("sql.exec", "INSERT INTO t(v) VALUES ('a')", "SQLITE_CONSTRAINT"),
                                    ("sql.exec", "BEGIN", "ERR"), ("sql.query", "DELETE FROM t", "SQLITE_READONLY")):
