@@ -182,6 +182,13 @@ def test_a_held_cluster_of_0_6_0_is_at_level_7():
         check_directories(facts)
 
 
+def test_scripts_of_0_5_0_replay_with_its_errors_and_steps():
+    """R588, R804"""
+    with unpacked("0.5.0/cluster") as facts, cluster_here(3, facts["options"]) as c:
+        c.same_digest()
+        check_answers(c.nodes[0], facts, "keys", "tenant")
+
+
 def test_a_recovery_does_not_raise_one_shard_of_0_4_0():
     """R455"""
     with unpacked("0.4.0/shards"):

@@ -90,12 +90,12 @@ defect("reaper-drops-live-realm", "R587", "the DROP of an idle hidden realm also
 defect("read-script-runs-on-one-node", "R588", "only the replying node counts the steps of a read-only script",
        (NEST, "else if (row->doc.group == HF_GROUP_SCRIPTING &&",
         "else if (!$read-script-runs-on-one-node && row->doc.group == HF_GROUP_SCRIPTING &&"),
-       case="cluster/stored test_directories_open_0_5_0_cluster")
+       case="cluster/stored test_scripts_of_0_5_0_replay_with_its_errors_and_steps")
 
 defect("read-script-has-own-steps", "R588", "each read-only script of a tenant's transaction has its own steps",
        (SCRIPT, "        w.sharing = nested->request;\n",
         "        w.sharing = $read-script-has-own-steps ? NULL : nested->request;\n"),
-       case="cluster/stored test_directories_open_0_5_0_cluster")
+       case="cluster/stored test_scripts_of_0_5_0_replay_with_its_errors_and_steps")
 
 exempt("R589", "It only bounds the duration of a compaction or cleanup, which deletes the same rows in either order.")
 

@@ -52,4 +52,4 @@ defect("held-command-waits", "R803", "a command of a held level waits for its ti
 defect("script-knows-held-commands", "R804", "a script gets another error for a new command than in the last release",
        ("src/machine/script/api.c", "if (level <= HF_LEVEL_AUTOMATIC &&",
         "if (!$script-knows-held-commands && level <= HF_LEVEL_AUTOMATIC &&"),
-       case="cluster/stored test_directories_open_0_5_0_cluster")
+       case="cluster/stored test_scripts_of_0_5_0_replay_with_its_errors_and_steps")
