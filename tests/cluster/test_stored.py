@@ -17,7 +17,7 @@ from kafka_wire import Kafka, batch
 from releases import HAS_ASAN, NEW_LEVEL, finalize, level
 from replies import error_of, rows
 from stored import PEER_PORT, answers, cluster_here, machine_here, names, unpacked
-from tenants import create
+from tenants import create, login
 from tool_runs import refuse, succeed
 
 RESTORED = "--dir", "node1", "--peer-address", f"127.0.0.1:{PEER_PORT + 1}"
@@ -180,6 +180,21 @@ def test_a_held_cluster_of_0_6_0_is_at_level_7():
     with unpacked("0.6.0/held-at-level-7") as facts:
         assert facts["level"] == 7
         check_directories(facts)
+
+
+def test_finalize_ends_the_waivers():
+    """The cluster was upgraded from 0.5.0 to 0.6.0, which gave its tenants no limit on their work."""
+    with unpacked("0.6.0/finalized"), cluster_here(3) as c:
+        node = c.leader()
+        node.call("CONFIG", "SET", "script-steps", 500000000)
+        create(node, "busy")
+        conn, loop = login(node, "busy"), ("EVAL", "for i = 1, 1.5e8 do end", 0)
+        assert "50000000 steps that a tenant may use" in error_of(conn, *loop)
+        assert node.info("stats")["apply_steps"] == "0" and "until the upgrade is" in succeed("status", *at(node))
+        finalize(c.nodes)
+        assert "the tenant's max-steps allows (100000000)" in error_of(conn, *loop)
+        assert node.info("stats")["apply_steps"] == "100000000"
+        assert "until the upgrade is" not in succeed("status", *at(node))
 
 
 def test_scripts_of_0_5_0_replay_with_its_errors_and_steps():

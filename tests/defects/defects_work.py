@@ -17,7 +17,7 @@ defect("steps-are-counted-after-the-excess", "R820", "the count of a refused req
 defect("waivers-outlast-the-upgrade", "R821", "a finalized cluster has no limits on the work and memory of a request",
        ("src/machine/types/setting.c", "if (level >= HF_LEVEL_NO_WAIVERS)",
         "if (level >= HF_LEVEL_NO_WAIVERS && !$waivers-outlast-the-upgrade)"),
-       case="cluster/fixtures test_finalize_ends_the_waivers")
+       case="cluster/stored test_finalize_ends_the_waivers")
 
 defect("each-call-of-an-entry-has-a-budget", "R822", "every request of an entry may take the whole limit of steps",
        (BUDGET, "if (steps >= NOTED_STEPS_MIN)",
