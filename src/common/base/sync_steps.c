@@ -11,7 +11,7 @@ bool hf_sync_steps_add(struct hf_sync_steps *s, uint64_t bytes)
     return s->unsynced_bytes >= HF_SYNC_STEP_BYTES << s->doublings;
 }
 
-/* A large step is slow on any disk, so its time alone does not show that the disk needs it (R771). It is compared with
+/* A large step is slow on any disk, so its time alone does not show that the disk needs it. It is compared with
  * the time of a minimum step, which is measured again after every few steps. */
 void hf_sync_steps_done(struct hf_sync_steps *s, uint64_t took_ms)
 {

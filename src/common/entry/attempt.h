@@ -1,5 +1,6 @@
 /* attempt.h: how far a node has come in applying the entries that its journal had at the start. The record is in a
- * shared mapping of a file, so it survives any end of the process (R390). */
+ * shared mapping of a file, so it survives any end of the process. If the kernel kills every node at one entry, the
+ * next start can thus report which. */
 #ifndef HF_ENTRY_ATTEMPT_H
 #define HF_ENTRY_ATTEMPT_H
 

@@ -143,7 +143,7 @@ void hf_entry_mask_checksum(struct hf_entry_writer *w)
 }
 
 /* All byte strings of one length that end with their own CRC have the same CRC. The journal's checksum could then not
- * tell this entry from an older one that a torn write has left in its place. The mask prevents that (R359). */
+ * tell this entry from an older one that a torn write has left in its place. The mask prevents that. */
 uint32_t hf_entry_checksum(const uint8_t *bytes, size_t n)
 {
     uint8_t crc[sizeof(uint32_t)];

@@ -15,7 +15,7 @@
  *   with flag 1: the runs of senders.h, and their u32 length
  *   with flag 4: the runs of marks.h, and their u32 length
  *   with flag 0: i64 offset_ms, the wall clock minus the log clock, effective from this entry's commands on
- *   u32 CRC-32C of everything before it; with flag 3, the CRC-32C of those four bytes instead (R359)
+ *   u32 CRC-32C of everything before it; with flag 3, the CRC-32C of those four bytes instead
  *
  * The payloads of BARRIER and CONFIGURATION entries belong to libraft and are opaque here. */
 #ifndef HF_ENTRY_ENTRY_H

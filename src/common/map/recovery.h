@@ -1,5 +1,5 @@
 /* recovery.h: the mark that `holdfast recover` leaves in the state of one shard among several. The survivor's map,
- * users and leases may be outdated, so the shard serves nothing while the mark exists (R260). It is deleted when the
+ * users and leases may be outdated, so the shard serves nothing while the mark exists. It is deleted when the
  * shard's map names the new incarnation. Any thread. */
 #ifndef HF_MAP_RECOVERY_H
 #define HF_MAP_RECOVERY_H

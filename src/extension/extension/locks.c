@@ -2,7 +2,7 @@
  *
  * SQLite takes the shared lock first, so a snapshot is stale if another transaction commits during the wait for the
  * writer. A statement that is known to write therefore gets both with its shared lock. Any other gets SQLITE_BUSY, and
- * is known to write when SQLite tries again (R721). The busy handler never runs within the reserved lock: if it did not
+ * is known to write when SQLite tries again. The busy handler never runs within the reserved lock: if it did not
  * return, SQLite would keep its snapshot for the next statement (R886). */
 #include "extension/file_state.h"
 

@@ -32,7 +32,7 @@ static uint64_t next_duty_ms(const struct pooled *p)
     return p->use == SOCKET_IDLE ? hf_min_u64(at_ms, p->idle_since_ms + POOL_IDLE_MS) : at_ms;
 }
 
-/* What the node has taken away is not requested again, so its time limits hold (R717). */
+/* What the node has taken away is not requested again, so its time limits hold. */
 static void renew_or_end(struct pooled *p, uint64_t now_ms)
 {
     struct channel *c = &p->channel;

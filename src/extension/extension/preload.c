@@ -1,4 +1,4 @@
-/* preload.c: adds the extension to the system's SQLite if the library is in LD_PRELOAD (R730).
+/* preload.c: adds the extension to the system's SQLite if the library is in LD_PRELOAD.
  *
  * Two exported hooks wait for the program to load SQLite. docs/internals/dependencies.md has the reasons.
  * - The startup code of every shared library calls __gmon_start__ if that exists. This reveals a later dlopen.

@@ -1,4 +1,5 @@
-/* drain.h: the phases in which a front sends its clients away before its node is removed (R502). */
+/* drain.h: the phases in which a front sends its clients away before its node is removed. The removal closes the
+ * links, and would lose the replies to forwarded writes. */
 #ifndef HF_CLIENT_DRAIN_H
 #define HF_CLIENT_DRAIN_H
 

@@ -235,7 +235,7 @@ struct hf_kafka_cluster {
 
 /* The result belongs to the call. */
 struct hf_kafka_cluster *hf_kafka_cluster(struct hf_kafka_call *call);
-/* Closes the connection without a response if this node cannot list the brokers yet (R501). */
+/* Closes the connection silently if this node cannot list the brokers yet, because the client would forget them. */
 void hf_kafka_withhold_partial(struct hf_kafka_call *call, const struct hf_kafka_cluster *cluster);
 /* Only in the step that has called hf_kafka_cluster. The parent of a pending split still has the child's slots.
  * A tenant's shard has all slots for it. */

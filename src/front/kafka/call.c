@@ -188,7 +188,7 @@ enum hf_clearance hf_kafka_call_guard(struct hf_dispatch_req *req)
 
     f->stale.is_guarded = (f->call.api->flags & HF_KAFKA_GUARDED) != 0;
     f->stale.is_unanswered = f->call.is_silent;
-    /* A removal would leave the outcome unknown, and the producer would repeat the records (R329). */
+    /* A removal would leave the outcome unknown, and the producer would repeat the records. */
     if ((f->call.api->flags & HF_KAFKA_PIPELINED) != 0 && !f->call.is_silent &&
         (hf_kafka_drain_redirects(&f->call) || hf_kafka_may_be_removed(&f->call)))
         hf_kafka_refuse_later_writes(&f->call);

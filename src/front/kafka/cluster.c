@@ -84,7 +84,7 @@ static bool has_successor(const struct hf_kafka_cluster *cluster, const struct h
 }
 
 /* A parent still lists the learners that have become its child. librdkafka identifies brokers by their addresses too,
- * so it cannot follow two ids with one address (R325). */
+ * so it cannot follow two ids with one address. */
 static void drop_former_brokers(struct hf_kafka_cluster *cluster)
 {
     uint32_t n = 0;

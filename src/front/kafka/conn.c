@@ -193,7 +193,7 @@ static bool may_start(struct hf_kafka_conn *c)
         return false;
     if (c->first_call == NULL)
         return true;
-    /* A split can refuse a batch, and a later request must not overtake its repetition (R328). */
+    /* A split can refuse a batch, and a later request must not overtake its repetition. */
     if (c->session.n_moving != 0 || c->kafka->shards.is_parent)
         return false;
     if (!is_pipelined(last->call.api) || last->call.closes ||

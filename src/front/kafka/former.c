@@ -1,5 +1,5 @@
 /* former.c: remembers the voters of all shards, so that one that is removed remains a broker for as long as one that
- * has failed (R503). */
+ * has failed. A coordinator must not disappear from the metadata before librdkafka has found the next. */
 #include "kafka/internal.h"
 
 #include "base/mem.h"

@@ -1,8 +1,8 @@
 /* produce.c: Produce. The client's node checks every batch before the log, because one malformed batch would stop all
  * consumers of its partition.
  *
- * A split refuses no batch: one without a producer id cannot be repeated safely (R328), and some producers give up
- * after a few attempts (R500). The batch waits for the end of the split, and is then sent to the shard of its
+ * A split refuses no batch: one without a producer id cannot be repeated safely, and some producers give up
+ * after a few attempts. The batch waits for the end of the split, and is then sent to the shard of its
  * partition. */
 #include "base/backoff.h"
 #include "batch/batch.h"

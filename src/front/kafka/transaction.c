@@ -126,7 +126,7 @@ static bool check_topics(struct hf_kafka_call *call, const char *command, unsign
 }
 
 /* These three end the step if they return true. The requests are not forwarded to shard 0, because they need revisions
- * of its log (R326). Those of a tenant follow it through a split (R629). */
+ * of its log. Those of a tenant follow it through a split (R629). */
 static bool refuses_elsewhere(struct hf_kafka_call *call)
 {
     if (hf_kafka_own_shard(call) == hf_kafka_controller_shard(call) || hf_kafka_follows_tenant(call, true))

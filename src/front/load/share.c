@@ -154,7 +154,7 @@ void load_share(struct hf_load *load, const struct hf_metered *what, struct load
     if (what->realm != 0) {
         const struct hf_rights_tenant *tenant = hf_tenants_of_realm(what->user->all, what->realm);
 
-        if (tenant == NULL) /* R670: the realm is hidden or dead */
+        if (tenant == NULL) /* a hidden or dead realm, whose load must not count for a namesake */
             return;
         if (what->rows.len == 0)
             add(&w, LOAD_TENANTS, hf_tenants_name(tenant), is_write);

@@ -1,4 +1,4 @@
-/* shards.c: notifications in a cluster with several shards (R223). On the cluster port, those that derive from keys
+/* shards.c: notifications in a cluster with several shards. On the cluster port, those that derive from keys
  * cover this node's shard. On the ordinary port they cover all (relayed.c), or are refused below HF_LEVEL_RELAY.
  * HF.WATCH is always refused there, because its indexes belong to one log.
  *

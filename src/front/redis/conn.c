@@ -509,7 +509,7 @@ static bool must_wait_for_answers(const struct hf_net_conn *c, const struct hf_c
 }
 
 /* A tenant's CLUSTER fails with the error of a standalone server, because clients that probe for Redis Cluster do not
- * connect after NOPERM (R681). */
+ * connect after NOPERM. */
 static bool needs_permission(const struct hf_net_conn *c, const struct hf_command *command)
 {
     if ((command->flags & (HF_CMD_NO_AUTH | HF_CMD_CLUSTER)) == 0)

@@ -7,7 +7,7 @@
  * sent. An idle or blocked connection is closed immediately.
  *
  * While the node serves only other shards, a connection is closed only if a command fails and it has never used another
- * shard: the leader may be on the other side of a partition (R531). */
+ * shard: the leader may be on the other side of a partition. */
 #include "redis/internal.h"
 
 #include "base/log.h"

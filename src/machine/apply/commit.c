@@ -170,7 +170,7 @@ static bool is_full_to(const struct commits *c, uint64_t eighths)
     return c->held_bytes >= c->memory_max / 8 * eighths;
 }
 
-/* R785. A generation must fit into the WAL as a whole, and the journal is not truncated before. One that does not fit
+/* A generation must fit into the WAL as a whole, and the journal is not truncated before. One that does not fit
  * also blocks the deletions that would make room. */
 uint64_t commit_disk_demand(const struct hf_store *store)
 {

@@ -36,7 +36,7 @@
 #define VERY_LONG_NS (50 * MS_NS)
 
 /* The dispatcher limits each account's work in the queue of the state thread, but by estimates. If they are wrong, the
- * account's reads are not tried once they have waited, and its slow ones have run, for this time (R841). */
+ * account's reads are not tried once they have waited, and its slow ones have run, for this time. */
 #define SHARED_PATIENCE_NS (20 * MS_NS)
 #define ALONE_PATIENCE_NS  (200 * MS_NS)
 #define SHORT_QUEUE_NS     (5 * MS_NS)
@@ -303,7 +303,7 @@ static void take_store(struct long_reader *rd)
                    hf_min_u64((rd->taken_ns - asked_ns) / WAIT_PARTS, SLICE_NS_MAX);
 }
 
-/* Work that cannot pause is paid for afterwards, so that repeating it gains nothing (R842). */
+/* Work that cannot pause is paid for afterwards, so that repeating it gains nothing. */
 static void give_store(struct long_reader *rd)
 {
     struct hf_state *st = rd->st;

@@ -2,7 +2,7 @@
  * the size of its entries, but each short entry may use a whole budget (command/budget.h).
  *
  * The state thread then cuts its job before the next entry, and returns all later jobs of entries and reads unrun.
- * Maintenance continues. The loop collects the items in order, and submits them again when there is room (R373). */
+ * Maintenance continues. The loop collects the items in order, and submits them again when there is room. */
 #include "apply/internal.h"
 
 #define SLACK_BYTES      (16u << 20) /* beyond the store's memory, so that the usual throttles act first */

@@ -572,7 +572,7 @@ static uint64_t queue_limit(const struct hf_state *st)
     return room_for_queue(&st->room, st->commits.held_bytes);
 }
 
-/* A suspended state discards its entries. It always has room, because its repair waits for their delivery (R788). */
+/* A suspended state discards its entries. It always has room, because its repair waits for their delivery. */
 static bool has_room(const struct hf_state *st)
 {
     return st->is_suspended ||

@@ -1,5 +1,5 @@
 /* floors.h: keeps the numbers that clients receive apart from those of another history: one that a restore, a recovery
- * or reverted disks have discarded (HF_LEVEL_HISTORIES, R110).
+ * or reverted disks have discarded (HF_LEVEL_HISTORIES).
  *
  * Lock tokens and offsets must be higher. They continue at the Unix time in microseconds, and count up by one from
  * there. No history issues a million of them per second, so a later time exceeds them all, even those of a history

@@ -55,7 +55,8 @@ static bool is_listed(struct hf_store *s, uint32_t shard)
     return hf_store_setting_get(s, hf_slice_str(name), &value);
 }
 
-/* Skips the changes that the shard has. Returns false if they differ from its own. */
+/* Skips the changes that the shard has. Returns false if they differ from its own: a shard 0 that was recovered from an
+ * older state reuses numbers. */
 static bool skip_known(struct hf_store *s, const struct hf_common_head *head, struct batch *b)
 {
     struct common_stored own;
@@ -87,6 +88,7 @@ static void apply_batch(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
                         b.shard, b.position);
         return;
     }
+    /* Only the next change applies, or a repeated or overtaken batch could restore a deleted user. */
     for (; b.position == head.position && hf_reader_left(&b.changes) != 0 && is_listed(cx->store, b.shard);
          b.position++) {
         struct hf_slice change = hf_read_slice(&b.changes);

@@ -134,7 +134,7 @@ void common_apply_replace(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
         hf_reply_errorf(out, "ERR this image of the common state is for shard %" PRIu32, image.shard);
     } else if (!hf_common_is_ahead(
                    &(struct hf_common_progress){.generation = image.generation, .position = image.position},
-                   &own)) { /* former members of shard 0 may send an outdated image (R263) */
+                   &own)) { /* former members of shard 0 may send an outdated image */
         hf_reply_errorf(out, "ERR shard %" PRIu32 " has a common state that is at least as new as this image",
                         image.shard);
     } else {
@@ -245,7 +245,7 @@ bool hf_common_adopt(struct hf_apply_ctx *cx, struct hf_slice bytes, struct hf_r
         hf_reply_error(out, "ERR the image of the common state is malformed");
         return false;
     }
-    /* The ids of leases and sessions derive from the index, and must not repeat those that other shards know (R264). */
+    /* The ids of leases and sessions derive from the index, and must not repeat those that other shards know. */
     if (bytes.len != 0 && hf_load_u64(image.change.ptr) >= index) {
         hf_reply_errorf(out,
                         "ERR the lost members of shard 0 have issued higher ids than this node would: stop it, and "

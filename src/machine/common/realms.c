@@ -96,7 +96,7 @@ bool hf_realms_end(struct hf_apply_ctx *cx, uint64_t realm, bool is_foreign)
     on_death(cx, realm);
     (void)hf_realm_note(cx->store, realm, &note);
     note.is_foreign = is_foreign;
-    note.written_ms = cx->now_ms; /* R589: a dead realm has the time of its end here */
+    note.written_ms = cx->now_ms; /* the time of its end: a compaction waits only for older garbage */
     hf_realm_put(cx->store, realm, HF_REALM_DEAD, &note);
     hf_feed_broker(cx->feed, HF_FEED_NAME_REALMS);
     return true;

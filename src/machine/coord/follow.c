@@ -180,14 +180,14 @@ static void apply_claim(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     in->failed = in->failed || name.len > HF_FOLLOW_NAME_MAX;
     if (!hf_reader_done(in))
         return;
-    if (hf_stored_is_sharded(cx->store)) { /* the first split may have begun since the plan (R215) */
+    if (hf_stored_is_sharded(cx->store)) { /* the first split may have begun since the plan */
         hf_reply_error(out, HF_ERR_ONE_SHARD);
         return;
     }
     is_new = !load(cx->store, name, &p);
     if (p.run == run) {
         hf_reply_ok(out);
-    } else if (p.run != previous) {
+    } else if (p.run != previous) { /* after the cut-over, a new snapshot would replace live data */
         hf_reply_error(out, is_new ? ERR_ENDED : ERR_TAKEN);
     } else if (is_new && (census.sources >= HF_FOLLOW_SOURCES_MAX || census.settings + 2 > HF_SETTINGS_MAX)) {
         hf_reply_errorf(out, "ERR the cluster already follows %" PRIu32 " sources, which is the limit", census.sources);

@@ -23,7 +23,7 @@ static bool count_commit(void *data, const struct group_commit *commit)
 }
 
 /* Returns the time from which `sweep` would delete something, unless the group or a topic changes. A group is not swept
- * before that, so a quiet one causes no entries (R638). */
+ * before that, so a quiet one causes no entries. */
 static int64_t useful_sweep_ms(struct hf_visit *v, const struct group *g)
 {
     uint64_t n_offsets = group_offsets_count(g), n_current = 0;

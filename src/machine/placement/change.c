@@ -266,7 +266,7 @@ static bool set_spare(struct change *c)
 }
 
 /* One op assigns and records the recruit, so that the next leader neither assigns a second one nor takes it for a
- * user's learner (R492). */
+ * user's learner. */
 static bool recruit(struct change *c)
 {
     struct hf_slice old = setting_of(c->cx->store, HF_SETTING_RECRUITS);
@@ -349,8 +349,7 @@ bool hf_map_step_check_split(const struct hf_map *m, uint32_t parent, struct hf_
     return true;
 }
 
-/* A follower of Redis may have started since the split was planned. Both check in apply, so the later one fails
- * (R215). */
+/* A follower of Redis may have started since the split was planned. Both check in apply, so the later one fails. */
 static bool check_features(struct hf_store *s, struct hf_reply *err)
 {
     if (hf_store_is_expiry_held(s))

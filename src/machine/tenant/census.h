@@ -1,5 +1,5 @@
 /* census.h: the sizes of a shard's realms, with their totals and rankings, for metrics. It reads each realm once, and
- * then only those that change (R672). It is not replicated. One thread at a time may use it. */
+ * then only those that change. It is not replicated. One thread at a time may use it. */
 #ifndef HF_TENANT_CENSUS_H
 #define HF_TENANT_CENSUS_H
 

@@ -1,4 +1,4 @@
-/* fence.h: what topics remember of a restore or a recovery. Its clients have seen a later state, which is lost (R110).
+/* fence.h: what topics remember of a restore or a recovery. Its clients have seen a later state, which is lost.
  *
  * A consumer may have a position after the restored end of a partition, and the protocol does not reveal that. So the
  * first batch after a restore leaves a gap in the offsets, which contains every such position. A producer may have sent

@@ -47,7 +47,7 @@ static bool is_recovering(struct hf_store *s)
     return hf_store_setting_get(s, hf_slice_str(HF_SETTING_RECOVERY), &value);
 }
 
-/* R270: the map of a restored shard lists none of its nodes at first. Each node has a line after the first. */
+/* The map of a restored shard lists none of its nodes at first. Each node has a line after the first. */
 static bool is_accepted(struct hf_store *s, uint32_t shard)
 {
     char name[32] = HF_SETTING_SHARD_PREFIX;
@@ -70,7 +70,7 @@ static enum hf_ownership ownership_in_root(struct hf_store *s, uint32_t slot)
         if (ownership == HF_OWNED && !is_accepted(s, shard))
             return HF_WAITING;
     }
-    /* A recovered shard may have missed a split, so it serves nothing until the map names its incarnation (R260). */
+    /* A recovered shard may have missed a split, so it serves nothing until the map names its incarnation. */
     return ownership == HF_OWNED && is_recovering(s) ? HF_WAITING : ownership;
 }
 

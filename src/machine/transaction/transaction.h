@@ -19,7 +19,7 @@
  *   WRITE _txn-expire id                                          -> 1, or 0 if its time has not come
  *         Aborts a transaction that has timed out, or deletes an idle id.
  *   WRITE _restored n-steps                                       -> OK
- *         The first command after a restore or a recovery (R110). Aborts the open transactions and deletes all ids,
+ *         The first command after a restore or a recovery. Aborts the open transactions and deletes all ids,
  *         because a producer could otherwise commit a transaction of which a part is lost. Then it fences consumers
  *         and the other producers, with hf_group_expel_all and hf_topic_fence. After the recovery of one
  *         shard among several, the other shards know outcomes that it has lost, so transactions end later (shards.h).

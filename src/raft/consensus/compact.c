@@ -189,7 +189,7 @@ void hf_consensus_compact(struct hf_consensus *c)
 
     if (c->pin_index == 0 && hf_journal_disk_bytes(c->journal) <= bytes_max(c, false))
         c->was_pinned = false;
-    /* Among other conditions, no marker is written while a copy of the state is being installed (R29). */
+    /* Among other conditions, no marker is written while a copy of the state is being installed. */
     if (!c->is_raft_open || c->is_marker_running || c->is_held || c->has_failed || c->is_closing ||
         c->install.is_active || c->switching.is_active)
         return;

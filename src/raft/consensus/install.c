@@ -16,7 +16,7 @@
  *
  * A start that finds "install pending" repeats steps 3 and 4. Every start deletes databases with other file numbers.
  * From the core's request until step 5, nothing is delivered, no entry is reported as stored (R12), and no marker is
- * written (R29).
+ * written.
  *
  * A switch installs another database for the existing log (R71): step 1, then CURRENT with the new file number and the
  * old marker, then steps 5 and 6. The core is not involved. */

@@ -110,6 +110,6 @@ uint64_t hf_consensus_fallback_ms(const struct hf_consensus *c)
     at = deadline_ms(c) > bound ? deadline_ms(c) : bound;
     drawn = c->raft.follower_state.randomized_election_timeout;
     at += timeout / 3 + (drawn > timeout ? drawn - timeout : 0) / 2;
-    /* R756: a candidate that cannot win may renew its grant indefinitely. */
+    /* The delay is bounded: a candidate that cannot win may renew its grant forever, while the only winner waits. */
     return at > c->failover.backed_until_ms ? at : hf_min_u64(c->failover.backed_until_ms, at + 4 * timeout);
 }

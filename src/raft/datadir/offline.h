@@ -14,7 +14,7 @@
 
 struct hf_log_entry;
 
-/* The log of a restored or recovered state skips at least this many indexes (R110). */
+/* The log of a restored or recovered state skips at least this many indexes. */
 #define HF_OFFLINE_INDEX_STEP UINT64_C(1000000000)
 /* No node starts in a directory with this file (members/duplicate.c). */
 #define HF_DUPLICATE_NAME "second-cluster"
@@ -101,7 +101,7 @@ struct hf_offline_start {
 };
 
 /* The part of a recovery that concerns the state. `run` applies the journal up to last_index to the database, and then
- * durably gives it `configuration` as of a higher index, at which the log continues (R110). It must be repeatable. It
+ * durably gives it `configuration` as of a higher index, at which the log continues. It must be repeatable. It
  * returns 0, or an hf_err with a reason in `why`. */
 struct hf_offline_advance {
     void *data;

@@ -127,6 +127,7 @@ static bool judge_hello(void *data, const struct hf_hello *theirs, bool is_diale
         snprintf(why, why_size, "node %" PRIu64 " belongs to another cluster", theirs->node_id);
         return false;
     }
+    /* Checked first, or a child's node would take its removal from the parent for a removal from the child. */
     if (hf_consensus_was_member(c) && theirs->is_formed &&
         memcmp(theirs->incarnation, c->identity.incarnation, sizeof theirs->incarnation) != 0) {
         if (hf_members_has_map(c))

@@ -10,7 +10,7 @@ void hf_members_answer_choice(struct hf_consensus *c, int rc)
 {
     struct hf_choosing *k = &c->membership->choosing;
     struct hf_member_request *req = k->request;
-    /* The node of a child whose split may have been canceled cannot be recovered (R266). */
+    /* The node of a child whose split may have been canceled cannot be recovered. */
     bool is_usable = c->is_raft_open && !c->identity.is_joining && c->identity.split_version == 0;
     char text[128], incarnation[33];
 

@@ -1,4 +1,4 @@
-/* drain.h: a running member sends its clients away before it is removed (R502). Loop thread only. */
+/* drain.h: a running member sends its clients away before it is removed. Loop thread only. */
 #ifndef HF_MEMBERS_DRAIN_H
 #define HF_MEMBERS_DRAIN_H
 

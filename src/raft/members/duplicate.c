@@ -1,4 +1,4 @@
-/* duplicate.c: stops a second cluster (R485, R486). If all founders lose their disks, they form a cluster with the
+/* duplicate.c: stops a second cluster (R485). If all founders lose their disks, they form a cluster with the
  * same id, which serves all slots. The other shards, or the members that have joined a single founder, keep dialing
  * them. A file makes the stop permanent, because those nodes may be unreachable at the next start. */
 #include "members/internal.h"

@@ -172,7 +172,7 @@ static void refuse_name(const struct hf_locate *q, struct hf_located *a)
 }
 
 /* Whether an idle node may take the place of the member that has its name. A node that has left a shard does so only
- * if it was to become a voter of that shard's child (R247). */
+ * if it was to become a voter of that shard's child. Otherwise it could claim its former place in a stale map. */
 static bool may_return(const struct hf_locate *q, uint32_t shard, uint64_t store_id, bool is_voter)
 {
     return q->former_store_id == 0 || (q->former_store_id == store_id && is_voter && shard != q->shard);

@@ -235,7 +235,7 @@ static bool on_call(struct hf_command_hook *hook, struct hf_dispatch_req *req)
         return archiver_points_take(a->points, req, (enum call_kind)kind);
     if (kind < CALL_ASK || kind > CALL_BASE)
         return refuse(req, "ERR the request is unknown to this release");
-    if (hf_read_u32(&in) != archiver_setting_hash(a)) /* a point must not span two destinations (R349) */
+    if (hf_read_u32(&in) != archiver_setting_hash(a)) /* a point must not span two destinations */
         return refuse(req, "TRYAGAIN the shard has another value of the setting archive");
     if (kind == CALL_BASE)
         archiver_requests_base(a);

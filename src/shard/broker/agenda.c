@@ -1,5 +1,5 @@
 /* agenda.c: see agenda.h. A step works on copies of its subjects, and its results can only advance a visit, so a change
- * that is noted meanwhile causes another one (R635). */
+ * that is noted meanwhile causes another one. */
 #include "broker/agenda.h"
 
 #include "base/assert.h"

@@ -180,7 +180,7 @@ static void on_feed(void *data, struct hf_slice records)
     }
 }
 
-/* R636: a visit depends on the default retentions, and on the shard that has this state. */
+/* A visit depends on the default retentions and on the shard that has this state, so quiet topics need a new scan. */
 void hf_broker_on_setting(void *data, struct hf_slice name, struct hf_slice value)
 {
     struct hf_broker *b = data;

@@ -95,7 +95,7 @@ static bool add_tenant_growth(void *data, const struct hf_command *row, const st
     return false;
 }
 
-/* Such a request disregards the writes in flight, which may wait for the end of its transaction (R703). */
+/* Such a request disregards the writes in flight, which may wait for the end of its transaction. */
 static bool goes_first(const struct hf_dispatch_req *req)
 {
     return req->turn.has_sql && hf_dispatch_holds_writer(req);

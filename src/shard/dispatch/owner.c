@@ -74,13 +74,13 @@ static bool serves(const struct hf_dispatcher *d, const struct hf_dispatch_req *
         return true;   /* such as the common log, which ends the split of a child */
     if (d->is_stopped) /* consensus and the state may be closed */
         return false;
-    if (d->is_recovering) /* the survivor may have missed a split or a revocation (R260) */
+    if (d->is_recovering) /* the survivor may have missed a split or a revocation */
         return false;
     map = hf_state_map(d->state);
     own = hf_consensus_shard(d->consensus);
     if (!hf_map_is_sharded(map) || hf_state_shard(d->state) != own || own >= map->n_shards)
         return false;
-    if (map->shards[own].n_nodes == 0) /* R270: shard 0 has not accepted this restored copy */
+    if (map->shards[own].n_nodes == 0) /* shard 0 has not accepted this restored copy */
         return false;
     if (own != 0 && req->context.carrier.realm != 0 && lacks_realm(d, req))
         return false;

@@ -262,7 +262,7 @@ static void wait_for_tick(struct hf_dispatcher *d, struct hf_dispatch_req *req, 
         await(d, req, index + 1, d->config.read_wait_ms);
 }
 
-/* On a node that continues, a swap has discarded it: it was a long read, or in an interrupted queue (R373). */
+/* On a node that continues, a swap has discarded it: it was a long read, or in an interrupted queue. */
 static void end_failed_read(const struct hf_dispatcher *d, struct hf_dispatch_req *req)
 {
     if (d->is_stopped || hf_state_has_failed(d->state)) {

@@ -2,7 +2,7 @@
  *
  * While the window is full, writes wait in their lanes, where the end of a client or of a permission still ends them
  * without effect (R380). The waiting flow with the least charge goes next, and its lanes take turns. Only proposals
- * occupy the window, so a blocked command or an open SQL transaction does not (R382). */
+ * occupy the window, so a blocked command or an open SQL transaction does not. */
 #include "base/mem.h"
 #include "command/ops.h"
 #include "dispatch/internal.h"
@@ -12,7 +12,7 @@
 /* A lane keeps its turn until its flow is this far ahead of the next. */
 #define QUANTUM_NS (MS_NS / 4)
 /* So many similar variable commands may be in flight, and so many more for each that was in flight beside a measured
- * one. Calls that have come one at a time thus do not vouch for a burst (R844). */
+ * one. Calls that have come one at a time thus do not vouch for a burst. */
 #define TRIAL_RUNS   2u
 #define TRIAL_GROWTH 8u
 /* If a variable command takes this much longer than twice its estimate, none of its user's is trusted for so many times
@@ -175,7 +175,8 @@ bool hf_turns_is_slow(const struct hf_dispatch_req *req)
     return req->turn.is_variable && req->turn.work_ns >= SLOW_NS;
 }
 
-/* Only the result of SQL shows that it runs scripts or other variable commands (R465). */
+/* Only the result of SQL shows that it runs scripts or other variable commands. Without a trial, a pipeline of short
+ * statements would fill the log with slow scripts before one is measured. */
 static bool has_scripts_on_trial(struct hf_dispatch_req *req, const struct hf_plan *plan)
 {
     struct hf_dispatcher *d = req->lane->d;

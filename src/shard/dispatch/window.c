@@ -16,7 +16,7 @@
  * takes so many times the base. */
 #define SHARED_BASES 12u
 #define ALONE_BASES  64u
-/* Only a commit with so few bytes in flight measures the base, or a standing queue would raise its own limit (R381). */
+/* Only a commit with so few bytes in flight measures the base, or a standing queue would raise its own limit. */
 #define NO_QUEUE_BYTES (16u << 10)
 /* Without such a commit, the log is drained for a probe after the sum of these times. That costs two bases. */
 #define PROBE_NS      (500 * MS_NS)

@@ -10,7 +10,7 @@
 
 #include <stdio.h>
 
-/* Requesting a commit again ends the writer's pauses and adds a generation (R772). Only a long commit justifies that,
+/* Requesting a commit again ends the writer's pauses and adds a generation. Only a long commit justifies that,
  * because the copy must then wait for a long checkpoint, and has a time limit. */
 #define COMMIT_AGAIN_MS 10000u
 

@@ -62,7 +62,7 @@ static bool is_certified(const struct hf_mesh *m, const struct hf_link *link, ch
     return true;
 }
 
-/* R271: a shard that was restored twice has one incarnation and one member id, but two store ids. */
+/* A shard that was restored twice has one incarnation and one member id, but two store ids. */
 static bool is_second_copy(const struct hf_map *map, const struct hf_hello *theirs)
 {
     const struct hf_map_shard *s;
@@ -83,13 +83,13 @@ static bool is_new_cluster(const struct other *dialed, const struct hf_hello *th
            memcmp(dialed->incarnation, theirs->incarnation, sizeof theirs->incarnation) != 0;
 }
 
-/* R486: this node may be a remnant of a cluster that was replaced. */
+/* This node may be a remnant of a cluster that was replaced, and must not stop its successor. */
 static bool may_be_stale(const struct hf_mesh *m, const struct other *first)
 {
     return !hf_consensus_hears_leader(m->parts.consensus) && first->view.n_members == 0;
 }
 
-/* R488: a restored shard may have a new id at a former address. It dials back, and is then dialed under that id. */
+/* A restored shard may have a new id at a former address. It dials back, and is then dialed under that id. */
 static bool is_expected(const struct hf_mesh *m, const struct contact *dialed, const struct hf_hello *theirs)
 {
     return theirs->shard == dialed->other->id &&

@@ -3,7 +3,7 @@
  *   mesh.c    the newest map, the listeners, and the events of links
  *   admit.c   which nodes may have a link (R220)
  *   reach.c   the links that this node dials, and the choice of each shard's leader (R221)
- *   outage.c  shards without a leader (R530, R531)
+ *   outage.c  shards without a leader (R530)
  *   serve.c   the links that it accepts, and the view of its own shard
  *   relay.c   the messages of PUBLISH (R222)
  *   follow.c  requests the feeds of other shards; feed.c sends that of this one

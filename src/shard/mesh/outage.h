@@ -5,7 +5,7 @@
 #include "mesh/mesh.h"
 
 /* Reports whether this node has had no leader for longer than an election takes, and reaches leaders of other shards
- * that cannot reach one either. Its clients would gain nothing from another node (R531). */
+ * that cannot reach one either. Its clients would gain nothing from another node. */
 bool hf_mesh_serves_only_others(const struct hf_mesh *m);
 
 #endif

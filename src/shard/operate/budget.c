@@ -49,7 +49,7 @@ void hf_operate_budget_record(struct hf_operator *o)
     /* The first value directly follows the command that raises the level. Others need the current record. */
     if (!o->is_raising && (own_index == 0 || hf_state_applied_index(o->state) < own_index))
         return;
-    if (!is_complete && recorded != 0 && bytes > recorded) /* the smallest member may be down (R372) */
+    if (!is_complete && recorded != 0 && bytes > recorded) /* the smallest member may be down */
         return;
     o->budget.write = (struct hf_propose_req){.data = o, .cb = on_recorded};
     o->budget.is_recording =

@@ -943,7 +943,7 @@ int hf_replica_open(struct hf_env *env, const struct hf_replica_config *config, 
     if (rc < 0)
         goto fail;
     open_services(node);
-    /* R785. The replay of the journal begins before the first sample. */
+    /* The replay of the journal begins before the first sample. */
     hf_gauge_set(hf_stats_gauge(stats, "disk_free_bytes", NULL, "Free bytes on the data directory's disk"),
                  (int64_t)free_bytes);
     rc = start(node, &meta, why, why_size);

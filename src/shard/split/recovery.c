@@ -167,7 +167,7 @@ void recovery_reset(struct hf_splitter *s)
 
 /* ---- HF.SHARD MAP -------------------------------------------------------------------------------- */
 
-/* R488: the leader of a recovered shard is not in the map until shard 0 serves. */
+/* The leader of a recovered shard is not in the map until shard 0 serves. */
 static void add_leader(struct hf_map_shard *shard, const struct hf_view *view)
 {
     for (const struct hf_view_member *m = view->members; m < view->members + view->n_members; m++) {

@@ -22,7 +22,7 @@ static bool has_voter(const struct recruit_search *h, const char *machine)
     return false;
 }
 
-/* R951: a machine with learners and no voter may be at a distant site. Recruits and staged learners are temporary. */
+/* A machine with learners and no voter may be at a distant site. Recruits and staged learners are temporary. */
 static bool is_for_learners(const struct recruit_search *h, const struct hf_recruit *others, const char *machine)
 {
     bool has_learner = false;

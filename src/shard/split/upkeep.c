@@ -83,7 +83,7 @@ static void on_changed(struct hf_member_request *req, int rc, const char *text)
     ((struct hf_splitter *)req->data)->upkeep.is_changing = false;
 }
 
-/* R491: the request has no time to wait, during which the learner could become a voter. */
+/* The request has no time to wait, during which the learner could become a voter. */
 static void change_member(struct hf_splitter *s, enum hf_member_op op, uint64_t id, const char *other)
 {
     struct upkeep *u = &s->upkeep;
@@ -253,7 +253,7 @@ static bool may_act(const struct hf_splitter *s)
     const struct hf_map *map = hf_state_map(s->parts.state);
 
     return s->upkeep.call == NULL && !s->upkeep.is_changing && !recovery_is_active(s) &&
-           /* A surveyed learner may vote by now (R491). */
+           /* A surveyed learner may vote by now. */
            hf_members_change_index(s->parts.consensus) <= s->upkeep.index &&
            (map == NULL || (own_entry(s) && !(map->split.is_pending && map->split.parent == own_shard(s))));
 }
@@ -287,7 +287,7 @@ static void on_surveyed(void *data, struct hf_dispatch_req *req)
     if (!survey_decode(hf_dispatch_reply(req), &s->upkeep.own) || !may_act(s))
         return;
     if ((full = find_staged(s, MEMBER_DISK_LOW)) != NULL)
-        dismiss(s, full, "its disk space is low"); /* R490: it would never catch up */
+        dismiss(s, full, "its disk space is low"); /* it would never catch up */
     else if (r.store_id != 0)
         tend_recruit(s, &r);
     if (may_act(s) && (has_stage(s) || lost_voter(s) != 0))

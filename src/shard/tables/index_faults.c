@@ -133,7 +133,7 @@ static void run_scan(struct hf_job *job)
     }
 }
 
-/* A record may have been outdated when it was read (R434). */
+/* A record may have been outdated when it was read, so each pass rechecks it, and a writer's result wins. */
 static void on_scanned(struct hf_job *job)
 {
     struct record_scan *scan = job->data;

@@ -19,7 +19,7 @@
  * Its requests start as SHORT in jobs of their own. It has no idle limit, so it belongs to its lane and ends with it.
  *
  * Users take turns in each tier. One user may have all threads and transactions, but loses the newest to a user that
- * has at least two fewer (R400). */
+ * has at least two fewer. With a smaller difference, two users would stop each other's queries forever. */
 #include "tables/readers.h"
 
 #include "base/hash.h"

@@ -849,7 +849,8 @@ static void watch_thread(struct hf_sql_writer *s, uint64_t now_ms)
     if (s->n_collected < s->job.n) {
         struct hf_write *w = write_of(s->job.requests[s->n_collected]);
         uint64_t limit_ms = s->all->limits->transaction_ms + s->all->limits->statement_ms;
-        bool is_unwanted = w->is_abandoned && w->request.pages == NULL; /* a commit of pages is repeated (R702) */
+        /* A client repeats a slow commit of pages, and the repetition waits for this attempt. */
+        bool is_unwanted = w->is_abandoned && w->request.pages == NULL;
 
         if (is_unwanted ? now_ms >= s->running_since_ms + LONG_MS
                         : next_write(w) != NULL && now_ms >= s->running_since_ms + limit_ms)

@@ -99,7 +99,7 @@ static void begin(struct hf_writer *w)
     }
     writer_plan_runs(w);
     steps_run(&w->c, &w->gen.steps);
-    /* R785. Like a merged entry, each freed node may be on another page. */
+    /* Like a merged entry, each freed node may be on another page. */
     w->n_free = FREED_FOR_ONE_MADE * w->gen.nodes_made +
                 hf_min_u64(w->gen.rows.n == 0 ? FREED_ALONE : FREED_MIN, w->gen.runs.limits.merged_max + FREED_ALWAYS);
     if (!w->has_garbage)

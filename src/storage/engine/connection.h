@@ -77,7 +77,7 @@ bool connection_is_stuck(const struct hf_engine *e);
 int connection_touch_schema(struct hf_engine *e);
 /* Whether the current statement must end; sets e->interruption. */
 bool connection_must_stop(struct hf_engine *e);
-/* Likewise for the engine's own work, such as loading the schema, which malformed pages can make endless (R711). */
+/* Likewise for the engine's own work, such as loading the schema, which malformed pages can make endless. */
 bool connection_must_end_work(struct hf_engine *e);
 /* Either of these, as the callback of preempt_run. */
 bool connection_is_overdue(void *engine);

@@ -49,7 +49,7 @@ void indexes_after_statement(struct hf_engine *e, enum statement_kind kind, bool
 int reindex_list(struct hf_engine *e, struct computed_table **out);
 void reindex_free(struct computed_table *tables);
 /* Rebuilds the table's computed indexes unless they match its rows, and sets has_duplicates. Those that need a function
- * or collation of a program are left as they are (R739), and so are those that fail for some rows and match the others.
+ * or collation of a program are left as they are, and so are those that fail for some rows and match the others.
  * After an error, the caller must close the connection. */
 int reindex_verify(struct hf_engine *e, struct computed_table *t);
 /* Clears *matches if a partial index has surplus entries, which integrity_check misses in newer versions. The table

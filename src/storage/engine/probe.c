@@ -142,7 +142,7 @@ static uint64_t run_case(struct probe *p, sqlite3_stmt *stmt, uint32_t i, enum p
     return digest;
 }
 
-/* An expression with a function of the program is omitted, since the server never computes it (R739). */
+/* An expression with a function of the program is omitted, since the server never computes it. */
 static void run_query(struct probe *p, struct hf_slice text, enum probe_role role, struct hf_slice query)
 {
     sqlite3_stmt *stmt = NULL;

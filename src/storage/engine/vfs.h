@@ -49,7 +49,7 @@ int vfs_refuse_growth(struct vfs *v);
 /* `err` is from the overlay or a temporary file, and `rc` the result unless space is lacking. */
 int vfs_fail_with(struct vfs *v, int rc, int err);
 /* Checks the size of a transaction that has written all its pages, and moves pages if necessary. If `compacts`,
- * it may read the whole database to find them (R746). */
+ * it may read the whole database to find them, since an unchanged page hides the overflow pages after it. */
 int vfs_prepare_commit(struct vfs *v, bool compacts);
 
 #endif

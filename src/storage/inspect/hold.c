@@ -3,7 +3,8 @@
  * In WAL mode only checkpoints write the main file. A read transaction that begins when the whole WAL is already in the
  * main file blocks further checkpoints: frames after its read mark may not be copied, and if it needs no frames
  * (SQLite's read lock 0), no checkpoint may write at all. The main file is then the state of one commit until that
- * transaction ends (R28), while the store continues to commit to the WAL.
+ * transaction ends, while the store continues to commit to the WAL. An online backup would instead restart after every
+ * write. The database has only replicated state, and no local data such as an address, so any node can use the copy.
  *
  * To reach that point, the hold begins a read transaction and runs a checkpoint, which copies what the transaction sees
  * and reports how many frames the WAL has and how many are in the main file. If the numbers are equal, the file is

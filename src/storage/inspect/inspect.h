@@ -6,7 +6,7 @@
 #include "store/store.h"
 
 /* A hold keeps the main file of a live database unchanged. No checkpoint writes to the file while the hold is open, and
- * its bytes are a self-contained database with the state of the store's last commit (R28). A hold has its own
+ * its bytes are a self-contained database with the state of the store's last commit. A hold has its own
  * connections and may be used by any thread, one at a time.
  *
  * Later commits stay in the WAL, which cannot be reset meanwhile, so callers must watch its size and close the hold in

@@ -1,5 +1,5 @@
 /* write.c: the queue of unwritten blocks, and the thread "hf-records". The thread runs one step at a time: some writes,
- * a sync if one is requested for them, and a part of one deletion (R776).
+ * a sync if one is requested for them, and a part of one deletion. Deleting large files at once would delay the blocks.
  *
  * A sync of the journal waits for all earlier writes to its disk, so files are also synced as they grow
  * (base/sync_steps.h). A file is closed only after a sync, because the kernel may forget the write errors of a closed

@@ -22,7 +22,7 @@
 
 /* A section is a range of hashes with the same upper 16 bits. Its keys are in hash order in the table, so that a scan
  * finds them. Consecutive sections are far apart, because keys that are used in scan order would otherwise fill one run
- * of cells (R768). The stride spreads any number of them evenly: its ratio to 2^16 has a continued fraction of only
+ * of cells. The stride spreads any number of them evenly: its ratio to 2^16 has a continued fraction of only
  * ones and twos. */
 #define SECTION_SHIFT  48u
 #define SECTION_MASK   ((UINT64_C(1) << SECTION_SHIFT) - 1)

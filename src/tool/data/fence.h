@@ -1,4 +1,4 @@
-/* fence.h: prepares a restored or recovered state for the clients that have seen a later one (R110). The result depends
+/* fence.h: prepares a restored or recovered state for the clients that have seen a later one. The result depends
  * only on the state, the options and the time. */
 #ifndef HF_DATA_FENCE_H
 #define HF_DATA_FENCE_H

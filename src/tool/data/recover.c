@@ -228,7 +228,7 @@ static int check_shard(struct recovery *r, const struct hf_offline_summary *s, c
     r->raises_level = rc == 0 && r->options.gap != 0 && id.level < HF_LEVEL_GAPS;
     if (rc != 0)
         snprintf(why, why_size, "%s", reason);
-    else if (id.split_version != 0) /* a node of a canceled child could replace a later shard with that id (R266) */
+    else if (id.split_version != 0) /* a node of a canceled child could replace a later shard with that id */
         snprintf(
             why, why_size,
             "%s belongs to the new shard %" PRIu32 " of a split, and does not know whether that has finished. If it "

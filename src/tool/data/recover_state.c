@@ -73,7 +73,7 @@ static bool are_equal(const struct hf_map *a, const struct hf_map *b)
     return is_equal;
 }
 
-/* With the same version, HF.SHARD MAP may have further addresses (R488). */
+/* With the same version, HF.SHARD MAP may have further addresses. */
 static bool is_outdated(const struct hf_map *own, const struct hf_map *map)
 {
     return !hf_map_is_sharded(own) || own->shards[0].generation < map->shards[0].generation ||

@@ -4,7 +4,7 @@
  * from which an interrupted restore resumes.
  *
  * The machines of one restore share only its id and the address of shard 0. From these, each writes the same map, which
- * has no nodes in the other shards. Each shard then reports its node, and serves once the map lists it (R270). */
+ * has no nodes in the other shards. Each shard then reports its node, and serves once the map lists it. */
 #include "data/backup_set.h"
 #include "data/offline.h"
 #include "data/segments.h"

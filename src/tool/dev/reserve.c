@@ -1,4 +1,4 @@
-/* reserve.c: --free-ports, which gives each node a block of ports that no other cluster of `holdfast dev` uses (R751).
+/* reserve.c: --free-ports, which gives each node a block of ports that no other cluster of `holdfast dev` uses.
  *
  * A process examines a block only while it owns the abstract socket of that block, and keeps the socket until it exits.
  * By then, a link in /tmp leads to the cluster.conf that lists the block. The link protects the ports of a stopped

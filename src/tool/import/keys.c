@@ -1,4 +1,5 @@
-/* keys.c: imports keys as batches of RESTORE commands. See internal.h. */
+/* keys.c: imports keys as batches of RESTORE commands. These test for the key when they are applied, so they notice
+ * one that a client has written meanwhile. See internal.h. */
 #include "import/internal.h"
 
 #include "base/util.h"

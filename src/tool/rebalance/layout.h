@@ -82,7 +82,8 @@ static inline bool shard_is_on(const struct shard *s, uint32_t machine)
     return false;
 }
 
-/* R950: whether the shard may have a voter on this machine. It is never copied beside its own learner. */
+/* Whether the shard may have a voter on this machine. One with only learners may be at a distant site. A shard is never
+ * copied beside its own learner. */
 static inline bool layout_may_vote(const struct layout *y, const struct shard *s, uint32_t m)
 {
     const struct machine *machine = &y->machines[m];

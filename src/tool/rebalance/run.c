@@ -391,8 +391,8 @@ static bool set_zones(struct run *r, const char *zones)
     return r->code == HF_TOOL_OK;
 }
 
-/* R954: the learners of the plan are checked before its first step, and a new one when it has its copy. A missing
- * voter is replaced in any case. */
+/* Uploads stop if the votes move to nodes that cannot use the archive or tier. The learners of the plan are checked
+ * before its first step, and a new one when it has its copy. A missing voter is replaced in any case. */
 static bool check_stores(struct run *r, const struct rebalance_step *step)
 {
     const struct hf_listed_node *n = hf_listing_find(r->listing, step->names),

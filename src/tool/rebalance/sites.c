@@ -34,8 +34,8 @@ void layout_find_learners(struct layout *y)
     }
 }
 
-/* R952: returns a complete shard with fewer voters that has a learner where shard k has a voter, or NONE. Shard k is
- * then between the promotions and the demotions of an exchange. */
+/* Returns a complete shard with fewer voters that has a learner where shard k has a voter, or NONE. Shard k is
+ * then between the promotions and the demotions of an exchange, and its doubled number of voters must not spread. */
 static uint32_t find_unexchanged(const struct layout *y, const uint32_t *counts, uint32_t k)
 {
     const struct hf_listing *l = y->listing;

@@ -93,7 +93,7 @@ static bool is_staged(const struct context *c, const char *wanted)
     return hf_names_have(c->shard->staged, wanted) && c->shard->staged_voters == c->n_voters;
 }
 
-/* R953: a staged learner is removed after an interruption, so one that is to stay must not be among them. */
+/* A staged learner is removed after an interruption, so one that is to stay must not be among them. */
 static bool unstage(const struct context *c, const char *name)
 {
     size_t len;

@@ -1,4 +1,5 @@
-/* counterpart.c: finds the position at which another shard has applied its part of a command (R356). See target.h.
+/* counterpart.c: finds the position at which another shard has applied its part of a command. See target.h.
+ * A cut at one time for all shards would lack the writes of a shard that applied its part later.
  *
  * A change of the common log names the entry of shard 0 that made it. The parts of FLUSHALL and FLUSHDB have nothing in
  * common, and cluster clients even send them one by one, so they are matched by their times and their order. */

@@ -175,7 +175,7 @@ static uint32_t parent_of(const struct choice *c, uint32_t id)
                                                                                : HF_SHARD_NONE;
 }
 
-/* R355: the parent's position decides, not the child's clock. */
+/* The parent's position decides. By the child's clock, a slot could come from both sides of the split, or neither. */
 static bool was_split(const struct choice *c, uint32_t id)
 {
     const struct shard *s = &c->shards[id], *parent;
@@ -357,7 +357,7 @@ static int choose_for_slots(struct choice *c, const struct hf_slots *wanted)
 
 /* ---- a restore point ------------------------------------------------------------------------------------- */
 
-/* R357: the parts of a flush can be on both sides of a point. */
+/* The parts of a flush can be on both sides of a point. */
 static bool is_too_late(const struct choice *c, const struct hf_archive_point *point)
 {
     for (uint32_t id = 0; c->target.kind == TARGET_INDEX && id < point->n_shards; id++) {

@@ -68,7 +68,7 @@ static struct hf_archive archive_of(const struct deletion *d, const struct hf_hi
     return a;
 }
 
-/* R358: a restore point needs the histories of all shards. */
+/* A restore point needs the histories of all shards. */
 static bool spares_other_shards(const struct deletion *d)
 {
     const struct hf_lineage *l = &d->source->lineage;

@@ -2,7 +2,8 @@
  *
  * The digest covers all rows, and is maintained incrementally. A state is therefore proven in two steps: the maintained
  * digest equals the one that a node recorded in the archive, and the rows of the finished file add up to it. If the
- * archive has no digest for the moment, later entries are applied in memory until one has, and are then discarded. */
+ * archive has no digest for the moment, later entries are applied in memory until one has, and are then discarded.
+ * Every digest on the way is compared, because a later FLUSHALL would hide a divergence. */
 #include "replay/replay.h"
 
 #include "base/crashpoint.h"
