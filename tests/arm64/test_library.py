@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The SQLite extension for arm64 in Debian's programs, with $HOLDFASTD as the server. Its hooks depend on the startup
-code and the dynamic linker of the architecture (R730)."""
+code and the dynamic linker of the architecture."""
 import functools
 import os
 import shutil

@@ -135,7 +135,7 @@ def test_ticks_and_the_common_log_are_never_refused():
         assert child.call("SET", "a", 3) == "OK"
 
 
-def test_r372_the_default_follows_the_smallest_member():
+def test_the_default_follows_the_smallest_member():
     cluster = Cluster(3, extra=["--state-memory", "64mb", "--election-timeout", "3000"])
     for node, mib in zip(cluster.nodes, (1000, 1000, 600)):
         cap(node, mib)
@@ -153,7 +153,7 @@ def test_r372_the_default_follows_the_smallest_member():
         wait_for("the budget to rise", lambda: budget(c.leader()) == 213 * MIB)
 
 
-def test_r373_pipelines_of_small_requests_with_much_data_succeed():
+def test_pipelines_of_small_requests_with_much_data_succeed():
     with capped(1, 300, "--state-memory", "16mb") as (c, conn):
         assert is_refused(multi(conn, setbits(24000)))
         assert pipeline(conn, *setbits(5000) + [("DBSIZE",)]) == [0] * 5000 + [5000]

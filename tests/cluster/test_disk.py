@@ -463,7 +463,7 @@ def commit_all(node):
 
 
 def test_accepted_values_fit_into_the_database():
-    """R785. The journal alone could take three times as many as the WAL then has room for."""
+    """The journal alone could take three times as many as the WAL then has room for."""
     with node_on_small_disk(200, "--commit-interval", "60000", "--journal-max-bytes", "1gb") as node:
         value = os.urandom(MIB)
         assert next(filter(None, (error_if_any(node.call, "SET", i, value) for i in range(200)))).startswith("NOSPACE")
@@ -471,7 +471,7 @@ def test_accepted_values_fit_into_the_database():
 
 
 def delete_scattered_keys(is_replayed):
-    """R785. Each deletion takes a few bytes in the journal, and a page in the WAL."""
+    """Each deletion takes a few bytes in the journal, and a page in the WAL."""
     with node_on_small_disk(400, "--journal-max-bytes", "32mb") as node:
         for first in range(0, 80000, 1000):
             node.call("MSET", *(word for i in range(first, first + 1000) for word in (i, "v" * 700)))

@@ -410,7 +410,7 @@ def test_a_new_process_can_delete_rows_of_a_full_tenant():
         assert db.value(COUNT) == 0
 
 
-# ---- the background thread (R717) ----
+# ---- the background thread ----
 
 
 def test_a_lock_is_renewed_only_while_its_process_runs():

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The SQLite extension's database file: locks, pragmas, counters, errors, the cache and read-ahead (R720 to R729).
+"""The SQLite extension's database file: locks, pragmas, counters, errors, the cache and read-ahead (R720 to R728).
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_extension_file.py [part of a test's name ...]"""
 import contextlib
 import itertools

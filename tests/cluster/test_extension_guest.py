@@ -116,7 +116,7 @@ def test_symbols_and_dependencies():
 
 
 def test_a_program_without_sqlite_loads_nothing_else():
-    """R730"""
+    """Preloading must neither slow every child process nor replace a program's SQLite."""
     maps = App().run("cat", "/proc/self/maps").stdout
     assert "libholdfast-sqlite" in maps and "libsqlite3" not in maps and "libssl" not in maps
 
@@ -131,7 +131,7 @@ def test_a_linked_sqlite_is_preloaded():
 
 
 def test_a_later_sqlite_can_be_configured_and_restarted():
-    """R730"""
+    """The preloaded library registers during sqlite3_initialize, so sqlite3_config still succeeds before it."""
     App().c_api("""
         lib = ctypes.CDLL("libsqlite3.so.0")
         for threading_mode in 1, 2, 3:

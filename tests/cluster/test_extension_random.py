@@ -188,7 +188,7 @@ class History:
         for program, args in ((self.program(client), remote),
                               (self.local, (self.path, options, [*common, "synchronous = OFF"]))):
             program.run("sessions[n] = Session(*args)", n=client.number, args=args)
-        # With other files, SQLite locks and commits differently (R721, R724).
+        # With other files, SQLite locks and commits differently (R724).
         other = choice([None, "temp", "attached"])
         client.has_attached = other == "attached"
         if other:

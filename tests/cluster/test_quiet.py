@@ -45,7 +45,7 @@ def first_offset(node, topic):
     return as_map(node.call("HF.TOPIC", "OFFSETS", topic)[0])["first"]
 
 
-def test_r635_changes_cause_no_visits_of_quiet_data():
+def test_changes_cause_no_visits_of_quiet_data():
     node = crowded()
     wait_for("the lags", lambda: series(node, "consumer_group_lag") == {f"g{i}": 1 for i in range(N)})
     before = visits(node)
@@ -111,7 +111,7 @@ def test_r639_lists_have_exactly_what_the_permissions_match():
         assert listed("@77*") == "77"
 
 
-def test_r636_a_lower_default_retention_reaches_a_quiet_topic():
+def test_a_lower_default_retention_reaches_a_quiet_topic():
     node = crowded()
     node.call("CONFIG", "SET", "topic-retention-ms", 1)
     node.call("HF.TOPIC", "CREATE", "inherits")

@@ -185,7 +185,7 @@ def test_permissions_and_pauses():
 
 
 def queue_writes(leader, connect):
-    """R703: the estimated growth of the waiting writes exceeds the room that is left. Returns their connections."""
+    """The estimated growth of the waiting writes exceeds the room that is left. Returns their connections."""
     *lockers, other = [connect() for _ in range(41)]
     for conn in lockers:
         conn.send("SQL.PAGES", "LOCK", "default", bytes(24), HOUR, 0)

@@ -154,7 +154,7 @@ class Probe:
         replies = self.exchange([], sum(forms.values(), []))
         self.note((name,), replies)
         direct, _, _, *nested, _ = map(repr, replies)
-        error = "cluster support disabled" if name.startswith(("cluster|", "asking")) else "NOPERM"  # R681
+        error = "cluster support disabled" if name.startswith(("cluster|", "asking")) else "NOPERM"
         self.require(error in direct and all("ReplyError" in reply for reply in nested), "allowed", name, replies)
 
     def send_commands(self):

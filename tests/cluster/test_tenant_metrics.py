@@ -32,7 +32,7 @@ def wait_for_gauges(node, **wanted):
 
 
 def test_load_is_attributed_to_the_tenant_in_any_shard():
-    """R670, R671."""
+    """The load of a key, topic or database is not added to that of a namesake in another tenant (R671)."""
     with Sharded(2, voters=1) as c:
         node, owner = c.named("a"), c.named("a-1")
         far, idle = name_in(c, 1), name_in(c, 0, "a")
@@ -65,7 +65,7 @@ def test_load_is_attributed_to_the_tenant_in_any_shard():
 
 
 def test_series_are_bounded_and_idle_tenants_are_not_read():
-    """R672."""
+    """A scrape reads only the tenants that have changed, and has series for a bounded number of them."""
     with Cluster(1) as c:
         node = c.leader()
         assert "tenant" not in run(node, "status") and "tenants" not in node.info("stats")

@@ -525,7 +525,7 @@ def test_a_selection_of_nothing_changes_nothing():
 
 
 def test_interrupted_exports_block_no_backup():
-    """R867"""
+    """The copies of clients that were killed give way to a new backup."""
     need_crash_points()
     c = Cluster(1)
     node, hold = c.nodes[0], pathlib.Path(c.dir, "copy-part")

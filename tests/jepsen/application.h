@@ -39,7 +39,7 @@ int hj_application_main(char **arguments);
 bool hj_applications_start(struct hj_load *l);
 /* Records a trouble for each process that has ended by itself, and restarts it. */
 void hj_applications_watch(struct hj_load *l);
-/* After the faults: records a trouble unless each client of an application commits again in time (R744). */
+/* After the faults: records a trouble unless each client of an application commits again in time. */
 void hj_applications_await_commits(struct hj_load *l);
 /* After the clients have stopped. Records the troubles that they have seen. */
 void hj_applications_stop(struct hj_load *l);

@@ -123,7 +123,7 @@ bool hj_application_choose(struct hj_client *c, const char *database, const char
 
 /* ---- statements ---- */
 
-/* R743. A refused commit has one code for all causes, so its message is examined too. */
+/* A refused commit has one code for all causes, so its message is examined too. */
 static bool is_expected(const struct hj_client *c, int code, const char *message, bool may_commit)
 {
     switch (code) {

@@ -1,5 +1,5 @@
 /* test_copies.c: copies of the state: their transfer, and the order of durable steps when one is installed (R12, R16,
- * R17, R29). */
+ * R17). */
 #include "suites.h"
 #include "writer.h"
 

@@ -329,7 +329,7 @@ START_TEST(test_a_repair_is_counted_although_its_record_fails_before_a_power_los
 }
 END_TEST
 
-START_TEST(test_r772_the_source_is_hurried_only_if_its_commit_takes_long)
+START_TEST(test_the_source_is_hurried_only_if_its_commit_takes_long)
 {
     struct sim *s = story_new(7720);
     struct node *bad = begin_with_a_verdict(s, 3), *source = story_other(s, story_leader_now(s), bad);
@@ -350,7 +350,7 @@ START_TEST(test_r772_the_source_is_hurried_only_if_its_commit_takes_long)
 }
 END_TEST
 
-START_TEST(test_r788_a_state_that_was_full_is_repaired)
+START_TEST(test_a_state_that_was_full_is_repaired)
 {
     struct sim *s = story_new(7880);
     struct node *bad = begin_with_a_wrong_follower(s, 3);
@@ -592,7 +592,7 @@ TCase *heal_cases(void)
     tcase_add_loop_test(tc, test_r47_a_gap_does_not_hide_that_a_user_was_recreated, 0, 3);
     tcase_add_test(tc, test_r73_the_verdict_survives_a_power_loss);
     tcase_add_test(tc, test_a_repair_is_counted_although_its_record_fails_before_a_power_loss);
-    tcase_add_test(tc, test_r772_the_source_is_hurried_only_if_its_commit_takes_long);
-    tcase_add_test(tc, test_r788_a_state_that_was_full_is_repaired);
+    tcase_add_test(tc, test_the_source_is_hurried_only_if_its_commit_takes_long);
+    tcase_add_test(tc, test_a_state_that_was_full_is_repaired);
     return tc;
 }

@@ -1,4 +1,4 @@
-/* test_members.c: membership: admission and identity (R9, R18 to R20, R32, R502). */
+/* test_members.c: membership: admission and identity (R9, R18 to R20, R32). */
 #include "story.h"
 #include "suites.h"
 
@@ -567,7 +567,7 @@ START_TEST(test_r32_a_learner_votes_for_who_counts_it_as_a_voter)
 }
 END_TEST
 
-/* ---- R502 ----------------------------------------------------------------------------------------------- */
+/* ---- draining ------------------------------------------------------------------------------------------- */
 
 static bool never_drains(void *data)
 {
@@ -576,7 +576,7 @@ static bool never_drains(void *data)
 }
 
 /* A follower forwards the removal of the leader, and then again to its successor, which waits for the whole drain. */
-START_TEST(test_r502_a_forwarded_removal_of_the_leader_outlasts_the_drain)
+START_TEST(test_a_forwarded_removal_of_the_leader_outlasts_the_drain)
 {
     struct sim *s = story_of(5, 50201);
     struct node *old = story_leader(s, NULL, 1000), *by = &s->nodes[(old->number + 1 + (unsigned)_i) % 5];
@@ -614,6 +614,6 @@ TCase *member_cases(void)
     tcase_add_loop_test(tc, test_r32_a_change_leaves_a_majority_that_needs_no_copy, 0, 2);
     tcase_add_test(tc, test_r32_a_sole_voter_comes_back_in_a_new_term);
     tcase_add_test(tc, test_r32_a_learner_votes_for_who_counts_it_as_a_voter);
-    tcase_add_loop_test(tc, test_r502_a_forwarded_removal_of_the_leader_outlasts_the_drain, 0, 4);
+    tcase_add_loop_test(tc, test_a_forwarded_removal_of_the_leader_outlasts_the_drain, 0, 4);
     return tc;
 }

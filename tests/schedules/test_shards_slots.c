@@ -274,7 +274,7 @@ START_TEST(test_r230_a_read_before_a_swap_is_checked_against_its_map)
 }
 END_TEST
 
-/* The large value interrupts the queue of the old database (R373), and the swap discards the rest of that queue. */
+/* The large value interrupts the queue of the old database, and the swap discards the rest of that queue. */
 START_TEST(test_a_read_that_a_swap_discards_runs_again)
 {
     static const char *const reads[] = {"GET k", "EVAL_RO return(redis.call('GET',KEYS[1])) 1 k",

@@ -217,7 +217,7 @@ START_TEST(test_r304_retention_waits_for_the_decision_of_a_split)
 }
 END_TEST
 
-/* The cancellation of a first split also removes the shard's id, which starts the duties by itself (R636). */
+/* The cancellation of a first split also removes the shard's id, which starts the duties by itself. */
 START_TEST(test_r308_retention_resumes_after_a_second_split_is_canceled)
 {
     struct sim *s = begin(3082, false, "SET retention.ms 10000");

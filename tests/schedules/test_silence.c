@@ -228,7 +228,7 @@ static enum story_fate drop_votes(void *data, const struct story_message *m)
 }
 
 /* In a partial partition, the voter may be the only node that reaches a majority. */
-START_TEST(test_r756_grants_postpone_a_campaign_only_for_a_while)
+START_TEST(test_grants_postpone_a_campaign_only_for_a_while)
 {
     struct sim *s = cluster(3, 75385);
     struct hf_consensus *voter = story_member(&s->nodes[2]);
@@ -285,7 +285,7 @@ TCase *silence_cases(void)
     tcase_add_loop_test(tc, test_r753_a_pause_extends_the_limit_for_a_while, 0, 2);
     tcase_add_test(tc, test_r754_a_stall_of_all_nodes_deposes_nobody);
     tcase_add_test(tc, test_r755_silences_do_not_add_up_over_time);
-    tcase_add_test(tc, test_r756_grants_postpone_a_campaign_only_for_a_while);
+    tcase_add_test(tc, test_grants_postpone_a_campaign_only_for_a_while);
     tcase_add_test(tc, test_r07_silence_ends_no_promise);
     return tc;
 }

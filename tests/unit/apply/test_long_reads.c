@@ -177,7 +177,7 @@ static void read_runs(struct hf_read_ctx *cx, const struct hf_args *args, struct
 }
 
 /* Each large reply counts as a millisecond. */
-START_TEST(test_r841_large_reads_that_fill_the_queue_of_the_state_take_turns)
+START_TEST(test_large_reads_that_fill_the_queue_of_the_state_take_turns)
 {
     static const struct hf_command large = {.name = "large", .read = read_large},
                                    runs = {.name = "runs", .read = read_runs};
@@ -219,7 +219,7 @@ static void read_without_pause(struct hf_read_ctx *cx, const struct hf_args *arg
     hf_reply_ok(out);
 }
 
-START_TEST(test_r842_a_read_that_could_not_pause_leaves_the_store_to_others_for_as_long)
+START_TEST(test_a_read_that_could_not_pause_leaves_the_store_to_others_for_as_long)
 {
     static const struct hf_command command = {.name = "stubborn", .read = read_without_pause};
 
@@ -241,7 +241,7 @@ TCase *long_reads_case(void)
     tcase_set_timeout(tc, 60);
     tcase_add_loop_test(tc, test_r840_a_short_read_waits_for_no_very_long_one, 1, 4);
     tcase_add_loop_test(tc, test_a_swap_or_a_close_ends_the_reads_of_both_readers, 0, 2);
-    tcase_add_test(tc, test_r841_large_reads_that_fill_the_queue_of_the_state_take_turns);
-    tcase_add_test(tc, test_r842_a_read_that_could_not_pause_leaves_the_store_to_others_for_as_long);
+    tcase_add_test(tc, test_large_reads_that_fill_the_queue_of_the_state_take_turns);
+    tcase_add_test(tc, test_a_read_that_could_not_pause_leaves_the_store_to_others_for_as_long);
     return tc;
 }

@@ -924,7 +924,7 @@ static bool is_stalled(struct world *w)
 }
 
 /* The entries behind one that has overfilled the memory wait for the writer, or fail with a swap or a close. */
-START_TEST(test_r373_the_queue_waits_for_memory)
+START_TEST(test_the_queue_waits_for_memory)
 {
     enum { WAITS, SWAPS, CLOSES, LARGE_BYTES = 18 << 20 };
     struct hf_state_config config = {.store = {.path = test_path(), .memory_max = 1 << 20}};
@@ -1189,6 +1189,6 @@ TCase *state_case(void)
     tcase_add_test(tc, test_failed_swap_stops_the_node);
     tcase_add_test(tc, test_close_with_a_swap_in_the_queue);
     tcase_add_test(tc, test_many_swaps);
-    tcase_add_loop_test(tc, test_r373_the_queue_waits_for_memory, 0, 3);
+    tcase_add_loop_test(tc, test_the_queue_waits_for_memory, 0, 3);
     return tc;
 }

@@ -247,7 +247,7 @@ START_TEST(test_steps_are_large_only_while_syncs_are_slow)
 END_TEST
 
 /* The shortest stalls take as long as a large step does afterwards. */
-START_TEST(test_r771_steps_shrink_after_a_stall)
+START_TEST(test_steps_shrink_after_a_stall)
 {
     for (uint64_t stall_ms = 25; stall_ms <= 800; stall_ms *= 2)
         for (uint64_t ms_a_mib = 1; ms_a_mib <= 16; ms_a_mib *= 2) {
@@ -263,7 +263,7 @@ START_TEST(test_r771_steps_shrink_after_a_stall)
 }
 END_TEST
 
-START_TEST(test_r771_steps_stay_small_if_bandwidth_is_the_limit)
+START_TEST(test_steps_stay_small_if_bandwidth_is_the_limit)
 {
     struct hf_sync_steps s = {0};
 
@@ -279,7 +279,7 @@ TCase *fs_case(void)
     tcase_add_test(tc, test_small_file_failures_keep_the_old_content);
     tcase_add_test(tc, test_small_file_damage_is_seen);
     tcase_add_test(tc, test_steps_are_large_only_while_syncs_are_slow);
-    tcase_add_loop_test(tc, test_r771_steps_shrink_after_a_stall, 1, 10);
-    tcase_add_test(tc, test_r771_steps_stay_small_if_bandwidth_is_the_limit);
+    tcase_add_loop_test(tc, test_steps_shrink_after_a_stall, 1, 10);
+    tcase_add_test(tc, test_steps_stay_small_if_bandwidth_is_the_limit);
     return tc;
 }

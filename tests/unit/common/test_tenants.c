@@ -379,7 +379,7 @@ START_TEST(deletion_takes_bounded_steps)
 }
 END_TEST
 
-/* R589. _i selects whether the old garbage is a dead realm. */
+/* _i selects whether the old garbage is a dead realm. */
 START_TEST(later_garbage_does_not_delay_a_compaction)
 {
     uint64_t old = create("a"), busy = _i ? create("b") : old, cursor = 0;

@@ -224,7 +224,7 @@ START_TEST(test_a_write_passes_the_records_of_its_user)
 }
 END_TEST
 
-START_TEST(test_r381_a_standing_queue_does_not_raise_its_own_limit)
+START_TEST(test_a_standing_queue_does_not_raise_its_own_limit)
 {
     struct client *quiet;
 
@@ -550,7 +550,7 @@ START_TEST(test_few_of_the_first_transactions_that_may_be_slow_are_proposed)
 END_TEST
 
 /* The burst has the same script as the earlier calls, or each call has a new one. */
-START_TEST(test_r844_calls_one_at_a_time_do_not_vouch_for_a_burst)
+START_TEST(test_calls_one_at_a_time_do_not_vouch_for_a_burst)
 {
     struct hf_lane *lane = begin_shared();
 
@@ -571,7 +571,7 @@ START_TEST(test_r844_calls_one_at_a_time_do_not_vouch_for_a_burst)
 }
 END_TEST
 
-START_TEST(test_r844_fast_calls_do_not_clear_the_way_after_a_slow_one)
+START_TEST(test_fast_calls_do_not_clear_the_way_after_a_slow_one)
 {
     struct hf_lane *lane = begin_shared();
     struct request *slow = send_as(lane, "busy", "eval slow 0", 0);
@@ -719,7 +719,7 @@ static void take_statement(void *data, struct hf_dispatch_req *req, struct hf_pl
     statements[n_statements++] = req;
 }
 
-START_TEST(test_r465_other_slow_commands_of_sql_count_like_scripts)
+START_TEST(test_other_slow_commands_of_sql_count_like_scripts)
 {
     struct hf_slice words[] = {hf_slice_str(_i == 0 ? "incrby" : "sdiffstore"), hf_slice_str("a"), hf_slice_str("1")};
     struct hf_buf commands = {0}, error = {0};
@@ -807,7 +807,7 @@ START_TEST(test_sql_is_charged_with_what_it_adds_to_the_log)
 }
 END_TEST
 
-START_TEST(test_r382_only_proposed_sql_occupies_the_window)
+START_TEST(test_only_proposed_sql_occupies_the_window)
 {
     struct hf_lane *lane;
     unsigned n = 0;
@@ -841,7 +841,7 @@ static void send_insert(struct hf_lane *lane, const struct hf_sql_stream *stream
 }
 
 /* The user's own results fill the window. */
-START_TEST(test_r382_only_the_holder_of_the_writer_needs_no_turn)
+START_TEST(test_only_the_holder_of_the_writer_needs_no_turn)
 {
     struct hf_sql_stream stream = {.transaction = _i == 1 ? HF_SQL_OPEN_WRITE : HF_SQL_AUTOCOMMIT};
     struct hf_lane *lane, *second;
@@ -874,7 +874,7 @@ static void find_nothing(struct hf_state *st, struct hf_state_read *read)
 }
 
 /* Their keys together are larger than the window. */
-START_TEST(test_r382_blocked_pops_do_not_occupy_the_window)
+START_TEST(test_blocked_pops_do_not_occupy_the_window)
 {
     struct hf_lane *lanes[N_BUSY];
 
@@ -900,7 +900,7 @@ START_TEST(test_r382_blocked_pops_do_not_occupy_the_window)
 END_TEST
 
 /* The results have the same script, or each has another. */
-START_TEST(test_r465_few_results_with_new_scripts_are_proposed)
+START_TEST(test_few_results_with_new_scripts_are_proposed)
 {
     struct hf_lane *lane;
     unsigned n = 0;
@@ -931,7 +931,7 @@ TCase *turns_case(void)
     tcase_set_timeout(tc, 60);
     tcase_add_loop_test(tc, test_a_quiet_user_waits_little_and_a_busy_one_keeps_its_rate, 0, 6);
     tcase_add_test(tc, test_a_write_passes_the_records_of_its_user);
-    tcase_add_test(tc, test_r381_a_standing_queue_does_not_raise_its_own_limit);
+    tcase_add_test(tc, test_a_standing_queue_does_not_raise_its_own_limit);
     tcase_add_test(tc, test_the_window_follows_a_longer_round_trip);
     tcase_add_loop_test(tc, test_a_renewal_passes_the_bulk_load_of_its_user, 0, 3);
     tcase_add_loop_test(tc, test_busy_users_get_equal_shares_regardless_of_their_connections, 0, 3);
@@ -945,18 +945,18 @@ TCase *turns_case(void)
     tcase_add_test(tc, test_a_script_that_has_become_slow_is_held_while_it_runs);
     tcase_add_test(tc, test_few_of_many_different_new_scripts_are_proposed);
     tcase_add_loop_test(tc, test_few_of_the_first_transactions_that_may_be_slow_are_proposed, 0, 3);
-    tcase_add_loop_test(tc, test_r844_calls_one_at_a_time_do_not_vouch_for_a_burst, 0, 2);
-    tcase_add_test(tc, test_r844_fast_calls_do_not_clear_the_way_after_a_slow_one);
+    tcase_add_loop_test(tc, test_calls_one_at_a_time_do_not_vouch_for_a_burst, 0, 2);
+    tcase_add_test(tc, test_fast_calls_do_not_clear_the_way_after_a_slow_one);
     tcase_add_test(tc, test_a_quiet_user_waits_for_two_budgets_at_most);
     tcase_add_loop_test(tc, test_a_spent_budget_counts_in_the_turn_of_its_user, 0, 2);
     tcase_add_test(tc, test_a_quiet_user_is_forwarded_beside_a_full_window);
     tcase_add_test(tc, test_slow_reads_of_one_user_do_not_fill_the_queue_of_the_state);
     tcase_add_test(tc, test_large_gets_of_one_user_do_not_fill_the_queue_of_the_state);
     tcase_add_test(tc, test_sql_is_charged_with_what_it_adds_to_the_log);
-    tcase_add_test(tc, test_r382_only_proposed_sql_occupies_the_window);
-    tcase_add_loop_test(tc, test_r382_only_the_holder_of_the_writer_needs_no_turn, 0, 2);
-    tcase_add_test(tc, test_r382_blocked_pops_do_not_occupy_the_window);
-    tcase_add_loop_test(tc, test_r465_few_results_with_new_scripts_are_proposed, 0, 2);
-    tcase_add_loop_test(tc, test_r465_other_slow_commands_of_sql_count_like_scripts, 0, 2);
+    tcase_add_test(tc, test_only_proposed_sql_occupies_the_window);
+    tcase_add_loop_test(tc, test_only_the_holder_of_the_writer_needs_no_turn, 0, 2);
+    tcase_add_test(tc, test_blocked_pops_do_not_occupy_the_window);
+    tcase_add_loop_test(tc, test_few_results_with_new_scripts_are_proposed, 0, 2);
+    tcase_add_loop_test(tc, test_other_slow_commands_of_sql_count_like_scripts, 0, 2);
     return tc;
 }

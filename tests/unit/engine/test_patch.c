@@ -296,7 +296,7 @@ START_TEST(a_large_vacuum_works_or_fails_whole)
 END_TEST
 
 /* The long value shifts by two pages, which does not change those that hold its uniform beginning. */
-START_TEST(r746_a_vacuum_moves_the_pages_after_an_unchanged_one)
+START_TEST(a_vacuum_moves_the_pages_after_an_unchanged_one)
 {
     EXPECT(client_commit("INSERT INTO t VALUES (2, randomblob(8500)),"
                          "(3, hex(zeroblob(20000)) || hex(randomblob(250000))); DELETE FROM t WHERE k = 2"),
@@ -479,7 +479,7 @@ void add_patch_tests(Suite *suite)
     tcase_add_loop_test(c, a_migration_has_a_summary_and_events, 0, COUNT(migrations));
     tcase_add_loop_test(c, a_full_database_can_delete_and_vacuum, 0, 2);
     tcase_add_loop_test(c, a_large_vacuum_works_or_fails_whole, 0, 3);
-    tcase_add_test(c, r746_a_vacuum_moves_the_pages_after_an_unchanged_one);
+    tcase_add_test(c, a_vacuum_moves_the_pages_after_an_unchanged_one);
     tcase_add_test(c, growth_beyond_one_change_is_sent_ahead);
     tcase_add_test(c, pages_that_were_cut_off_return_as_zeros_before_that_is_applied);
     tcase_add_loop_test(c, r696_a_change_cannot_repeat_a_sum, 0, 3);

@@ -1,4 +1,4 @@
-/* test_temp.c: temporary files leave room for the writes of others (R402). */
+/* test_temp.c: temporary files leave room for the writes of others. */
 #include "engine/temp.h"
 #include "fixture.h"
 #include "sim/disk.h"

@@ -399,7 +399,7 @@ START_TEST(test_resets_stay_within_the_partition)
 }
 END_TEST
 
-START_TEST(test_r638_a_quiet_group_needs_no_tick_until_it_expires)
+START_TEST(test_a_quiet_group_needs_no_tick_until_it_expires)
 {
     form("''", "''");
     ASK("OK", "HF.GROUP COMMIT redis t 0 1");
@@ -484,7 +484,7 @@ int main(void)
     tcase_add_test(tc, test_offsets_expire_a_week_after_the_last_use);
     tcase_add_test(tc, test_resets_stay_within_the_partition);
     tcase_add_test(tc, test_a_scan_lists_each_group_once);
-    tcase_add_test(tc, test_r638_a_quiet_group_needs_no_tick_until_it_expires);
+    tcase_add_test(tc, test_a_quiet_group_needs_no_tick_until_it_expires);
     tcase_add_test(tc, test_a_commit_is_atomic_with_keys);
     suite_add_tcase(suite, tc);
     srunner_run_all(runner, CK_NORMAL);

@@ -167,7 +167,7 @@ static struct hf_buf body_with_tick(uint64_t nonce, bool is_masked)
 }
 
 /* Only the headers have reached the disk, and a recycled file has an older payload after them. */
-START_TEST(r359_an_older_payload_is_detected_by_a_masked_checksum)
+START_TEST(an_older_payload_is_detected_by_a_masked_checksum)
 {
     for (int is_masked = 0; is_masked < 2; is_masked++) {
         struct hf_buf written = body_with_tick(2, is_masked), torn = body_with_tick(1, is_masked);
@@ -233,7 +233,7 @@ Suite *format_suite(void)
     tcase_add_test(t, batch_header_round_trip);
     tcase_add_test(t, batch_fields_must_make_sense);
     tcase_add_test(t, body_is_checked_record_by_record);
-    tcase_add_test(t, r359_an_older_payload_is_detected_by_a_masked_checksum);
+    tcase_add_test(t, an_older_payload_is_detected_by_a_masked_checksum);
     tcase_add_test(t, segment_header_and_vote_round_trip);
     tcase_add_test(t, segment_names);
     suite_add_tcase(s, t);

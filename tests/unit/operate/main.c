@@ -855,7 +855,6 @@ START_TEST(test_backup_limits)
 }
 END_TEST
 
-/* R867 */
 START_TEST(test_backups_of_clients_that_have_gone_give_way)
 {
     uint64_t resumed, lost;

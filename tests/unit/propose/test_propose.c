@@ -803,7 +803,7 @@ END_TEST
 
 #define HOUR INT64_C(3600000)
 
-START_TEST(test_r359_checksums_are_masked_from_their_level_on)
+START_TEST(test_checksums_are_masked_from_their_level_on)
 {
     begin();
     lead(1);
@@ -1056,7 +1056,7 @@ Suite *propose_suite(void)
     tcase_add_test(t, test_submit_not_leader_refuses);
     tcase_add_test(t, test_follower_passes_entries_on);
     tcase_add_test(t, test_stamps_rise);
-    tcase_add_test(t, test_r359_checksums_are_masked_from_their_level_on);
+    tcase_add_test(t, test_checksums_are_masked_from_their_level_on);
     tcase_add_test(t, test_wall_clock_is_set_at_the_newest_level);
     tcase_add_test(t, test_older_releases_see_no_offset);
     tcase_add_test(t, test_first_leader_after_all_were_down_reads_the_log_first);

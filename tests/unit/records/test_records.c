@@ -375,7 +375,7 @@ static void expect_no_deletion(struct hf_records_sync *sync)
     on_synced(sync);
 }
 
-/* R776. With _i, the store is replaced during the deletion. */
+/* With _i, the store is replaced during the deletion. */
 START_TEST(blocks_are_written_during_the_deletion_of_a_large_file)
 {
     struct hf_block dropped = new_segment("dropped");

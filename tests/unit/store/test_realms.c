@@ -589,7 +589,6 @@ static uint64_t longest_run_of_cells(void)
     return longest;
 }
 
-/* R768 */
 START_TEST(deleting_in_scan_order_leaves_no_long_run_of_cells)
 {
     fill(ONE, 20000, "", 0);

@@ -220,7 +220,7 @@ static bool collect_key(void *keys, struct hf_slice key, const struct hf_row *ro
 }
 
 /* The scans before the commit find the rows in the cache: by sections, and in one pass over the table. */
-START_TEST(test_r768_reading_in_scan_order_leaves_no_long_run_of_cells)
+START_TEST(test_reading_in_scan_order_leaves_no_long_run_of_cells)
 {
     struct hf_store *s = open_with("a.db", 64 << 20);
     struct hf_buf keys = {0};
@@ -1260,7 +1260,7 @@ Suite *suite_store(void)
     tcase_add_checked_fixture(tc, make_dir, remove_dir);
     tcase_set_timeout(tc, 300);
     tcase_add_test(tc, test_rows_leave_evenly_and_before_the_table_doubles);
-    tcase_add_loop_test(tc, test_r768_reading_in_scan_order_leaves_no_long_run_of_cells, 0, 2);
+    tcase_add_loop_test(tc, test_reading_in_scan_order_leaves_no_long_run_of_cells, 0, 2);
     tcase_add_test(tc, test_empty_store_has_nothing_at_index_0);
     tcase_add_test(tc, test_files_are_not_readable_by_everyone);
     tcase_add_test(tc, test_log_time_never_goes_back);

@@ -50,7 +50,6 @@ START_TEST(the_first_write_applies_all_restores_once)
 }
 END_TEST
 
-/* R110 */
 START_TEST(offsets_stay_apart_from_a_history_that_is_ahead_of_the_clock)
 {
     fill(1, 1);
