@@ -2,7 +2,7 @@
 import importlib
 import pathlib
 
-from defects import DEFECTS, EXEMPT
+from defects import DEFECTS
 import defects_log    # noqa: F401  (each adds its own)
 import defects_apply  # noqa: F401
 import defects_reads  # noqa: F401
@@ -55,11 +55,4 @@ import defects_tenants  # noqa: F401
 for path in sorted(pathlib.Path(__file__).parent.glob("defects_*.py")):  # the others follow by name
     importlib.import_module(path.stem)
 
-# R28 and R29 have none yet: a copy made without a read transaction, and a marker taken during an install, went
-# unnoticed by the scripted cases and by twenty random clusters. They may do harm all the same; they need a schedule.
-RULES_WITH_DEFECTS = [f"R{n}" for n in range(1, 79) if n not in (28, 29)]
-
-# This rule and each later one needs a defect or an exemption.
-FIRST_ACCOUNTED_RULE = 370
-
-__all__ = ["DEFECTS", "EXEMPT", "FIRST_ACCOUNTED_RULE", "RULES_WITH_DEFECTS"]
+__all__ = ["DEFECTS"]

@@ -11,7 +11,6 @@ from collections import namedtuple
 Edit = namedtuple("Edit", "file old new")
 
 DEFECTS = []
-EXEMPT = {}  # the reason, by rule
 
 
 class Defect:
@@ -33,11 +32,6 @@ class Defect:
 
 def defect(name, rules, broken, *edits, case="", jepsen=None):
     DEFECTS.append(Defect(name, rules, broken, [Edit(*e) for e in edits], case, jepsen))
-
-
-def exempt(rules, reason):
-    """These rules need no defect, because they guard neither acknowledged data nor the isolation of tenants."""
-    EXEMPT.update(dict.fromkeys(rules.split(), reason))
 
 
 def names_in(text):

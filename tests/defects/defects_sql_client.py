@@ -1,5 +1,5 @@
 """The SQLite extension's sockets and sessions, and the extension in its process."""
-from defects import defect, exempt
+from defects import defect
 
 LIBRARY = "src/extension/extension/"
 CLIENT = "cluster/extension_client "
@@ -112,9 +112,3 @@ defect("shared-cache-shares-login", "R735", "a connection with a shared cache ge
         "        int rc = open_marked(&(struct opening){host, file, flags, out_flags}, name);\n\n"
         "        *name = mark;\n        return rc;\n    }\n    if (flags & SQLITE_OPEN_MAIN_DB)\n"),
        case=GUEST + "test_a_shared_cache_does_not_share_a_login")
-
-exempt("R717", "a lock or a snapshot that is not renewed ends, and its transaction fails without an effect")
-exempt("R730", "it concerns the start of a program; without the extension, a link fails to open")
-exempt("R743 R744", "they are rules of the fault harness")
-exempt("R750", "an outdated address only keeps Kafka clients from reaching a broker")
-exempt("R751", "it only keeps clusters for development from competing for ports")

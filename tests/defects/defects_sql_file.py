@@ -1,5 +1,5 @@
 """The SQLite extension's database file: pragmas, counters, failed commits and the versions that SQLite sees."""
-from defects import defect, exempt
+from defects import defect
 
 LIBRARY = "src/extension/extension/"
 COMMIT = LIBRARY + "commit.c"
@@ -87,6 +87,3 @@ defect("child-commits-for-parent", "R728", "a child of `fork` commits its parent
 defect("child-writes-temporary-file", "R728", "a child of `fork` rolls back in its parent's temporary file",
        (LIBRARY + "spill.c", "s->owner == getpid() ?", "s->owner == getpid() || $child-writes-temporary-file ?"),
        case=FILE + "test_a_large_transaction_spills_and_survives_fork")
-
-exempt("R721", "it only decides which client waits or gets SQLITE_BUSY; the version of a commit decides its validity")
-exempt("R729", "without it the leader refuses the commit (R709), and the program receives that error")

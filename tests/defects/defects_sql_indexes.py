@@ -1,5 +1,5 @@
 """Indexes whose entries depend on the library that computes them, in the server and in the SQLite extension."""
-from defects import defect, exempt
+from defects import defect
 
 INDEXES = "src/storage/engine/indexes.c"
 LIBRARY = "src/extension/extension/"
@@ -91,6 +91,3 @@ defect("callback-commits-during-probe", "R741", "a callback of a probe commits t
         "    if ($callback-commits-during-probe && f->indexes.is_probing)\n        return SQLITE_OK;\n"
         "    if (!f->indexes.is_probing && f->stage == WRITE_OPEN)\n"),
        case=PROGRAM + "test_callbacks_of_the_program_during_probes")
-
-exempt("R434", "it only ends a warning and a metric that are no longer true")
-exempt("R739", "without it the leader refuses a table or verifies it too often, but stores and returns nothing wrong")

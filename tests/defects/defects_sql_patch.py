@@ -1,5 +1,5 @@
 """SQL.PAGES in the server: versions, permissions, locks, and pages that a client has chosen."""
-from defects import defect, exempt
+from defects import defect
 
 HISTORY = "src/storage/store/page_history.c"
 READERS = "src/shard/tables/page_readers.c"
@@ -156,10 +156,3 @@ defect("leaked-lock-keeps-cache", "R786", "after a failed write to FTS5, the wri
        (RUN, "    return sqlite3_get_autocommit(e->db) && sqlite3_txn_state(",
         "    return !$leaked-lock-keeps-cache && sqlite3_get_autocommit(e->db) && sqlite3_txn_state("),
        case="cluster/extension_file test_r786_a_failed_write_to_fts5_leaves_no_outdated_pages_on_the_server")
-
-exempt("R695", "it divides snapshots and threads among users; a transaction that loses its snapshot fails")
-exempt("R702", "without it a slow commit is refused, but the refusal is true and goes through the log (R699)")
-exempt("R703", "without it a commit waits until its lock times out, and then has no effect")
-exempt("R711 R712", "they only limit the time that a malformed database can take")
-exempt("R713", "it only prevents needless changes of the leader")
-exempt("R746", "without it a client's VACUUM is refused, and has no effect")

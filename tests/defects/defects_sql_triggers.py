@@ -1,5 +1,5 @@
 """What triggers do: the options of a database, scripts and commits in hf_commands, and lost triggers."""
-from defects import defect, exempt
+from defects import defect
 
 TRIGGERS = "cluster/sql_triggers "
 
@@ -47,5 +47,3 @@ defect("cached-script-loads-for-free", "R464", "a trigger's script takes fewer s
         "            call->loading_steps = HOOK_STEPS;\n"
         "        previous = image;\n        if (m->over != OVER_NOT && m->over != OVER_CANCELED)\n"),
        case="cluster/sql_scripts test_scripts_and_rows_commit_together")
-
-exempt("R465", "it only limits how long the scripts of one user can delay the log")

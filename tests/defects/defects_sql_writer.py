@@ -1,5 +1,5 @@
 """The leader's writer of SQL tables."""
-from defects import defect, exempt
+from defects import defect
 
 START = "src/shard/dispatch/start.c"
 WRITER = "src/shard/tables/writer.c"
@@ -78,6 +78,3 @@ defect("write-overtakes-its-connection", "R401", "a write after `AUTH` passes an
        (START, "    if (!hf_dispatch_bind(lane, req))\n",
         "    if (!hf_dispatch_bind(lane, req) && !$write-overtakes-its-connection)\n"),
        case="schedules test_r401_a_write_of_another_user_does_not_overtake_its_connection")
-
-exempt("R400", "it divides the readers' threads among users; a stopped query runs again")
-exempt("R402", "without it writes are refused for lack of space, and none is lost")

@@ -1,5 +1,5 @@
 """The logins, events and web interface of tenants."""
-from defects import defect, exempt
+from defects import defect
 
 LOGIN = "src/front/redis/login.c"
 FOLLOW = "src/shard/mesh/realm_follow.c"
@@ -113,14 +113,10 @@ defect("omitted-records-are-no-gap", "R610", "the records that a congested link 
         "if (g->omitted_section != all->section && !$omitted-records-are-no-gap)"),
        case="test_mesh a_flood_is_a_gap_only_for_its_realm")
 
-exempt("R670", "It attributes samples of the load, which only operators see. R671 covers the public metrics.")
-
 defect("metrics-name-tenant-topics", "R671", "the public metrics have the names of tenants' topics",
        ("src/front/load/report.c", "        if (r->rows[i].tenant.len == 0)\n",
         "        if (r->rows[i].tenant.len == 0 || $metrics-name-tenant-topics)\n"),
        case="cluster/tenant_metrics test_load_is_attributed_to_the_tenant_in_any_shard")
-
-exempt("R672", "It bounds the cost of a scrape and the number of its series.")
 
 defect("page-ignores-failed-use", "R673", "a request of the page runs in the previous tenant after a failed USE",
        ("src/front/ui/session.c", "    return is_there || (", "    return is_there || $page-ignores-failed-use || ("),

@@ -1,5 +1,5 @@
 """What a restore or an import gives a tenant, and the changes of whole tree nodes."""
-from defects import defect, exempt
+from defects import defect
 
 BULK = "src/storage/store/bulk.c"
 
@@ -12,8 +12,6 @@ defect("restored-user-is-open", "R866", "the password of a restored tenant works
        ("src/tool/tenants/replace.c", "r->rules.len != 0 ? r->unknown_password",
         "r->rules.len != 0 && !$restored-user-is-open ? r->unknown_password"),
        case="cluster/tenant_tool test_a_dropped_tenant_returns_with_its_permissions")
-
-exempt("R867", "it concerns only whether a backup can begin")
 
 defect("empty-selection-goes-live", "R868", "an import whose pattern matches nothing empties the tenant",
        ("src/tool/import/tenant.c", "    if (code == HF_TOOL_OK)\n        code = check_selection(",

@@ -1,5 +1,5 @@
 """The rows, leases and limits of realms."""
-from defects import defect, exempt
+from defects import defect
 
 REALMS = "src/storage/store/realms.c"
 DIRECTORY = "src/storage/store/realm_directory.c"
@@ -63,8 +63,6 @@ defect("tag-shows-other-realm", "R767", "a scan shows the key of another realm t
 defect("tag-stops-at-cached-key", "R767", "of two keys with one tag, a visit finds only the cached one",
        (DIRECTORY, "    if (v->n_found < n)\n", "    if (v->n_found < ($tag-stops-at-cached-key ? 1 : n))\n"),
        case="test_store keys_with_one_tag_stay_distinct")
-
-exempt("R768", "The order of cells in a table in memory affects only the time of a lookup.")
 
 defect("realm-lease-has-root-id", "R655", "the stored id of a tenant's lease can equal that of one of the root",
        ("src/storage/store/realm_grants.h", "hf_store_entered(s) != 0 ? id ^",

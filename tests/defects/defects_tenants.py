@@ -1,5 +1,5 @@
 """Defects of tenants."""
-from defects import defect, exempt
+from defects import defect
 
 REALMS = "src/machine/common/realms.c"
 REALM = "src/machine/command/realm.c"
@@ -97,16 +97,12 @@ defect("read-script-has-own-steps", "R588", "each read-only script of a tenant's
         "        w.sharing = $read-script-has-own-steps ? NULL : nested->request;\n"),
        case="cluster/stored test_scripts_of_0_5_0_replay_with_its_errors_and_steps")
 
-exempt("R589", "It only bounds the duration of a compaction or cleanup, which deletes the same rows in either order.")
-
 defect("root-command-is-marked", "R680", "tenants may run ACL USERS, which lists the users of all others",
        ("src/machine/command/table.c", "        if (table.subrows[i].local == hf_local_help)\n",
         "        if (table.subrows[i].local == hf_local_help ||\n"
         '            ($root-command-is-marked && table.subrows[i].name &&\n'
         '             strcmp(table.subrows[i].name, "acl|users") == 0))\n'),
        case="test_acl test_commands_of_tenants_are_listed, cluster/tenant_isolation test_one_shard_through_a_follower")
-
-exempt("R681", "It selects the text of an error. The command is refused in either case.")
 
 defect("tenants-share-pragmas", "R617", "the remembered pragmas of all tenants and of the root displace each other",
        ("src/shard/tables/migrations.c", "    if (hf_realm_of_database(m.database) != 0)",

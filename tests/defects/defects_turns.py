@@ -1,5 +1,5 @@
 """The turns of users in reads and in the log."""
-from defects import defect, exempt
+from defects import defect
 
 PAUSE = "src/storage/store/pause.c"
 
@@ -12,5 +12,3 @@ defect("paused-read-misses-a-change", "R843", "a paused read continues although 
        (PAUSE, "    pauses_touch_id(s, r->hash);\n",
         "    if (!$paused-read-misses-a-change)\n        pauses_touch_id(s, r->hash);\n"),
        case="test_store r843_a_paused_read_of_many_keys_depends_only_on_its_realm")
-
-exempt("R841 R842 R844", "They affect only how long the requests of other users wait.")

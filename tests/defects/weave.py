@@ -27,7 +27,7 @@ import tempfile
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 sys.path.insert(0, str(HERE))
-from catalogue import DEFECTS, EXEMPT, FIRST_ACCOUNTED_RULE, RULES_WITH_DEFECTS  # noqa: E402
+from catalogue import DEFECTS  # noqa: E402
 from defects import Defect, Edit, as_c, names_in, number  # noqa: E402
 
 HEADER = """/* defect.h: switches of seeded defects (made by tests/defects/weave.py; never part of a release). */
@@ -192,24 +192,18 @@ def faults_of_catalogue():
         for r in d.rules:
             if not re.fullmatch(r"[RI][1-9][0-9]*", r):
                 yield f"{d.id}: {r} is no rule"
-    for rule in RULES_WITH_DEFECTS:
-        if not any(rule in d.rules for d in DEFECTS):
-            yield f"{rule}: no defect breaks it"
-        elif int(rule[1:]) <= 20 and not any(rule in d.rules and "schedules " in d.case for d in DEFECTS):
-            yield f"{rule}: no defect names a case of tests/schedules"
     if len(DEFECTS) < 30:
         yield f"only {len(DEFECTS)} defects"
 
 
-def unaccounted_rules(files):
-    """A new rule must come with a defect, or with the reason why it needs none."""
-    rules = set(re.findall(r"\*\*(R\d+)\*\*", files["docs/internals/rules.md"].decode()))
-    broken = {rule for d in DEFECTS for rule in d.rules}
-    for rule in sorted(rules - broken - EXEMPT.keys()):
-        if int(rule[1:]) >= FIRST_ACCOUNTED_RULE:
-            yield f"{rule}: no defect breaks it, and it is not exempt"
-    for rule in sorted(EXEMPT.keys() - (rules - broken)):
-        yield f"{rule}: it is exempt, but has a defect or does not exist"
+def rules_without_defects(files):
+    """Every rule needs a defect, and each of the first twenty needs one that a simulated cluster detects."""
+    for rule in re.findall(r"\*\*(R\d+)\*\*", files["docs/internals/rules.md"].decode()):
+        defects = [d for d in DEFECTS if rule in d.rules]
+        if not defects:
+            yield f"{rule}: no defect breaks it"
+        elif int(rule[1:]) <= 20 and not any("schedules " in d.case for d in defects):
+            yield f"{rule}: no defect names a case of tests/schedules"
 
 
 def missing_cases(files):
@@ -301,8 +295,8 @@ def main():
     except Misfit as wrong:
         sys.exit(str(wrong))
     if args.check:
-        wrong = [*faults_of_weaving(files), *faults_of_catalogue(), *unaccounted_rules(files), *missing_cases(files),
-                 *compile_errors(files, woven)]
+        wrong = [*faults_of_weaving(files), *faults_of_catalogue(), *rules_without_defects(files),
+                 *missing_cases(files), *compile_errors(files, woven)]
         if wrong:
             sys.exit("\n".join(wrong))
         print(f"{len(DEFECTS)} defects fit the source")
