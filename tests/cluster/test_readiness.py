@@ -86,10 +86,9 @@ def test_from_forming_to_the_loss_of_all_voters():
 
 def check_commands_during_a_copy(node):
     for words in (("SQL.QUERY", "SELECT 1"), ("SQL.EXEC", "INSERT INTO t VALUES (1)"), ("HF.TOPIC", "CREATE", "u"),
-                  ("HF.PRODUCE", "t", "VALUE", "v"), ("SELECT", 1), ("RPUSH", "l", "v"), ("HF.MEMBER", "SPARE", 1),
+                  ("HF.PRODUCE", "t", "VALUE", "v"), ("GET", "fill:0"), ("SET", "k", "v"), ("RPUSH", "l", "v"),
                   ("CONFIG", "SET", "spare-after", 9)):
         assert error_of(node, *words).startswith("LOADING "), (words, error_of(node, *words))
-    assert node.call("GET", "fill:0").startswith(b"0:")
     for sql in ("SELECT 1", "INSERT INTO t VALUES (1)"):
         assert refusal(Stream(node).sql, sql)[1] == "LOADING"
     assert Kafka(node.kafka_port).produce("t", 0, batch([b"v"]))[0] == NOT_LEADER_OR_FOLLOWER

@@ -45,12 +45,12 @@ defect("log-time-by-own-clock", "R4 I2", "log time by each node's own clock",
 
 defect("new-leader-counts-from-its-wall-clock", "R4",
        "a new leader's clock begins at its wall clock, and not where the last one was",
-       (TIME, "        hf_clock_raise(&p->clock, p->log_time_ms, now_us);\n        begin_clock(p);\n",
-        "        if ($new-leader-counts-from-its-wall-clock)\n"
-        "            hf_clock_set(&p->clock, p->env->wall_ms(p->env), now_us);\n"
-        "        if ($new-leader-counts-from-the-last-entry)\n"
-        "            hf_clock_set(&p->clock, p->log_time_ms, now_us);\n"
-        "        hf_clock_raise(&p->clock, p->log_time_ms, now_us);\n        begin_clock(p);\n"),
+       (TIME, "    p->is_clock_open = true;\n",
+        "    p->is_clock_open = true;\n"
+        "    if (p->clock.is_known && $new-leader-counts-from-its-wall-clock)\n"
+        "        hf_clock_set(&p->clock, p->env->wall_ms(p->env), now_us);\n"
+        "    if (p->clock.is_known && $new-leader-counts-from-the-last-entry)\n"
+        "        hf_clock_set(&p->clock, p->log_time_ms, now_us);\n"),
        case="schedules test_an_idle_lock_keeps_its_time_when_leadership_moves")
 
 defect("new-leader-counts-from-the-last-entry", "R4",
@@ -159,8 +159,8 @@ defect("fields-expire-by-cache", "I2", "which of the keys and fields that are du
             "test_store test_random_entries_match_sorted_arrays")
 
 defect("chunks-before-their-level", "R26", "long strings are kept in chunks while an older node may be a member",
-       ("src/storage/store/long.c", "hf_store_level(s) >= LEVEL_OF_CHUNKS;",
-        "(hf_store_level(s) >= LEVEL_OF_CHUNKS || $chunks-before-their-level);"),
+       ("src/storage/store/long.c", "hf_store_level(s) >= HF_LEVEL_CHUNKS;",
+        "(hf_store_level(s) >= HF_LEVEL_CHUNKS || $chunks-before-their-level);"),
        case="schedules test_s10_a_long_string_changes_its_form_after_the_upgrade, "
             "test_store test_a_stored_string_changes_its_form_when_it_is_written")
 

@@ -8,8 +8,7 @@ defect("clone-takes-links", "R917", "a second process with the same directory re
        case="unit_peer test_r917_a_clone_takes_no_link")
 
 defect("first-process-is-kept", "R917", "each member keeps the process that has reached it first",
-       (CLONES, "return holder->theirs.process_id != 0 &&",
-        "return !$first-process-is-kept && holder->theirs.process_id != 0 &&"),
+       (CLONES, "return link->theirs.tenure_ms >", "return !$first-process-is-kept && link->theirs.tenure_ms >"),
        case="unit_peer test_r917_a_member_that_met_the_clone_first_returns_to_the_original")
 
 defect("clone-starts-again", "R918", "a clone that was stopped starts while the original is down",

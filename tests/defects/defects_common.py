@@ -76,7 +76,7 @@ defect("full-log-refuses-deletions", "R206", "a user cannot be deleted while the
 defect("level-ignores-other-shards", "R207", "shard 0 raises its feature level above that of another shard",
        ("src/shard/operate/level.c", "        if (map->shards[i].level < level)",
         "        if (map->shards[i].level < level && !$level-ignores-other-shards)"),
-       case="unit_operate test_r207_shard_0_keeps_the_level_of_a_shard_that_is_not_upgraded")
+       case="unit_operate test_r207_shard_0_is_finalized_last")
 
 defect("pause-keeps-foreign-time", "R209", "a shard compares the end of a pause in shard 0's log time with its own",
        (EFFECTS, "put_pause(value, -hf_store_log_time_ms(s), out);",

@@ -23,8 +23,8 @@ defect("indexes-stay-detached", "R760", "the writer's connection keeps the detac
         "    if (!w->gen.indexes.is_detached || $indexes-stay-detached)\n"), case=SCHEMA)
 
 defect("expiring-runs-at-any-level", "R761", "sorted runs have keys with an expiry below feature level 7",
-       ("src/storage/store/runs.c", "hf_store_level(s) >= LEVEL_EXPIRING;",
-        "hf_store_level(s) >= LEVEL_EXPIRING || $expiring-runs-at-any-level;"),
+       ("src/storage/store/runs.c", "hf_store_level(s) >= HF_LEVEL_EXPIRING_RUNS;",
+        "hf_store_level(s) >= HF_LEVEL_EXPIRING_RUNS || $expiring-runs-at-any-level;"),
        case="test_store test_r761_keys_that_expire_go_to_runs_from_level_7")
 
 defect("hold-cursor-passes-overdue", "R775", "a start during a hold skips the overdue keys of tenants",

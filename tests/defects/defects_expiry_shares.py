@@ -11,7 +11,7 @@ defect("expiry-without-turns", "R855", "a tenant's backlog delays the expiry of 
        case="test_store a_backlog_does_not_delay_other_owners")
 
 defect("expiry-turns-at-any-level", "R855", "owners take turns in expiry below feature level 8",
-       (STORE, ">= LEVEL_OF_TURNS;", ">= ($expiry-turns-at-any-level ? 1 : LEVEL_OF_TURNS);"), case=MODEL)
+       (STORE, ">= HF_LEVEL_SHARES;", ">= ($expiry-turns-at-any-level ? 1 : HF_LEVEL_SHARES);"), case=MODEL)
 
 defect("lane-misses-settled-row", "R856", "the cursor of a resting owner does not move back to a committed row",
        (EXPIRY, "    if (lane) /* the cursor", "    if (lane && !$lane-misses-settled-row) /* the cursor"),

@@ -140,13 +140,9 @@ defect("no-quiet-after-a-start", "R10", "lease: no quiet time after a start (res
 defect("quiet-by-the-own-setting", "R10", "lease: quiet after a start for as long as the own setting says",
        case="schedules test_r10_voters_that_start_keep_quiet_for_the_longest_lease")
 
-defect("lease-below-its-level", "R26", "lease: below its feature level",
-       (LEASE, "c->level >= HF_LEVEL_READS &&", "(c->level >= HF_LEVEL_READS || $lease-below-its-level) &&"),
-       case="schedules test_r26_no_lease_while_a_voter_may_go_back")
-
 # Not to be seen at whole nodes: such a leader opens no gate, and steps down soon, for it asks nobody and hears nobody.
 defect("lease-while-the-disk-hangs", "R13 R23", "lease: while an update is held or the disk hangs",
-       (LEASE, " && !c->is_held &&\n           !hf_consensus_is_mute(c);",
+       (LEASE, " && !c->is_held && !hf_consensus_is_mute(c);",
         " &&\n           ((!c->is_held && !hf_consensus_is_mute(c)) || $lease-while-the-disk-hangs);"),
        case="unit_consensus test_conditions_of_the_leader")
 

@@ -10,8 +10,7 @@ APPLY = "src/machine/apply/apply.c"
 
 defect("proposal-is-not-marked", "R975", "outcomes: the leader proposes a forwarded write without a mark",
        (MARK, " || !hf_dispatch_is_marked(req))\n",
-        " || !hf_dispatch_is_marked(req) || $proposal-is-not-marked ||\n"
-        "        ($leader-decides-on-marks && hf_state_level(req->lane->d->state) < HF_LEVEL_MARKS))\n"),
+        " || !hf_dispatch_is_marked(req) || $proposal-is-not-marked)\n"),
        case="schedules test_a_write_runs_once_wherever_its_leader_fails")
 
 defect("opaque-mark-counts-as-none", "R975", "outcomes: a write with an opaque mark is sent again",
@@ -143,11 +142,3 @@ defect("frozen-leader-gives-up-at-once", "R987", "outcomes: unknown-timeout fire
 defect("freeze-counts-as-no-leader", "R987", "outcomes: a write that is refused after a freeze fails with NOLEADER",
        (START, "    case HF_FATE_REFUSED:\n", "    case HF_FATE_REFUSED:\n        if (!$freeze-counts-as-no-leader)\n"),
        case="schedules test_a_frozen_leader_reads_its_sockets_before_it_gives_up")
-
-defect("marks-below-their-level", "R988", "outcomes: a node asks for marks that the previous release cannot apply",
-       (START, "hf_dispatch_level(d) >= HF_LEVEL_MARKS;",
-        "(hf_dispatch_level(d) >= HF_LEVEL_MARKS || $marks-below-their-level);"),
-       case="schedules test_a_write_from_before_the_level_rose_is_unknown")
-
-defect("leader-decides-on-marks", "R988", "outcomes: a leader whose applied level lags omits the mark",
-       case="schedules test_a_leader_whose_level_lags_marks_the_write")

@@ -52,14 +52,10 @@ defect("question-by-the-old-configuration", "R1012", "a question is judged by th
        case=MAJORITY)
 
 defect("question-from-another-log", "R1013", "a follower confirms a leader that lacks its entries",
-       (INDEX, "    if (o && o->level >= LEVEL_OF_TERMS && !hf_consensus_is_estranged(c, leader))\n",
-        "    if (o && (o->level >= LEVEL_OF_TERMS || $term-for-an-older-leader) &&\n"
-        "        (!hf_consensus_is_estranged(c, leader) || $question-from-another-log))\n"),
+       (INDEX, "    if (o && !hf_consensus_is_estranged(c, leader))\n",
+        "    if (o && (!hf_consensus_is_estranged(c, leader) || $question-from-another-log))\n"),
        case="unit_consensus test_r1013_a_follower_with_another_log_confirms_nothing")
 
 defect("question-to-a-mute-leader", "R1013", "a leader that has fallen silent answers questions", case=SILENT)
 
 defect("question-to-a-suspended-leader", "R1013", "a leader without a usable state answers questions", case=SILENT)
-
-defect("term-for-an-older-leader", "R1014", "a leader of 0.5.0 gets a question that it drops",
-       case="unit_consensus test_r1014_a_leader_of_level_7_gets_no_term")

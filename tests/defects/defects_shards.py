@@ -30,8 +30,8 @@ defect("user-is-not-copied", "R201", "the common log omits changes of users",
        case=INHERITS)
 
 defect("view-lowers-the-level", "R221", "a node takes another shard's feature level from a member without a state",
-       ("src/shard/mesh/reach.c", "o->view.level > HF_LEVEL_SHARDS ?",
-        "o->view.level > HF_LEVEL_SHARDS || $view-lowers-the-level ?"),
+       ("src/shard/mesh/reach.c", "hf_level_is_served(o->view.level) ?",
+        "hf_level_is_served(o->view.level) || $view-lowers-the-level ?"),
        case="schedules test_a_view_of_a_member_without_a_state_does_not_lower_the_level")
 
 RECOVERED_0 = "test_common a_recovered_shard_0_continues_the_most_advanced_history"

@@ -4,8 +4,8 @@ from defects import defect
 BULK = "src/storage/store/bulk.c"
 
 defect("bulk-changes-at-level-7", "R865", "COPY counts less work than the last release does for the same entry",
-       (BULK, "hf_store_level(s) >= LEVEL_OF_BULK ?",
-        "hf_store_level(s) >= LEVEL_OF_BULK || $bulk-changes-at-level-7 ?"),
+       (BULK, "hf_store_level(s) >= HF_LEVEL_WORK ?",
+        "hf_store_level(s) >= HF_LEVEL_WORK || $bulk-changes-at-level-7 ?"),
        case="test_store test_bulk_changes_need_level_8")
 
 defect("restored-user-is-open", "R866", "the password of a restored tenant works while its user has all permissions",

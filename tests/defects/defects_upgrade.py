@@ -7,8 +7,12 @@ HOLD = "cluster/upgrade_hold"
 
 defect("upgrade-is-not-held", "R800", "the level of an upgraded cluster rises without a command",
        (LEVEL, "if (level > hf_level_automatic(present))",
-        "if (level > hf_level_automatic(present) && !$upgrade-is-not-held &&\n"
-        "        !($child-ends-the-hold && hf_consensus_shard(o->consensus) != 0))"),
+        "if (level > hf_level_automatic(present) && !$upgrade-is-not-held)"),
+       (LEVEL, "if (hf_level_is_served(present) ||",
+        "if ($child-ends-the-hold && hf_consensus_shard(o->consensus) != 0 && hf_level_is_held(present) &&\n"
+        "        !o->is_raising && hf_consensus_members_level(o->consensus) == HF_LEVEL_MAX)\n"
+        "        (void)raise_to(o, HF_LEVEL_MAX);\n"
+        "    if (hf_level_is_served(present) ||"),
        case="unit_operate test_r800_an_upgraded_cluster_stays_at_the_automatic_level")
 
 defect("child-ends-the-hold", "R800", "the child of a split without an old member rises without a command",
@@ -20,14 +24,22 @@ defect("recovery-ends-the-hold", "R800", "the fence of a recovery raises the sta
        case=f"{HOLD} test_a_recovery_keeps_the_hold")
 
 defect("replaying-leader-seems-new", "R801", "a leader that has not applied its journal rises from level 1",
-       (LEVEL, "!may_only_seem_new(o))", "($replaying-leader-seems-new || !may_only_seem_new(o)))"),
+       (LEVEL, "!has_applied_journal(o))", "!($replaying-leader-seems-new || has_applied_journal(o)))"),
        case="unit_operate test_r801_a_leader_that_replays_its_log_is_not_a_new_cluster")
+
+defect("commands-below-the-floor", "R26", "a node runs commands on a state below the floor",
+       ("src/shard/dispatch/start.c", "if (!hf_level_is_served(hf_state_level(d->state)) &&",
+        "if (!$commands-below-the-floor && !hf_level_is_served(hf_state_level(d->state)) &&"),
+       case="unit_dispatch test_r26_commands_wait_for_the_floor")
+
+defect("leader-ends-an-earlier-hold", "R800", "a leader raises level 7 although a member of 0.6.0 holds it",
+       (LEVEL, "if (hf_level_was_held(present) &&",
+        "if (!$leader-ends-an-earlier-hold && hf_level_was_held(present) &&"),
+       case="unit_operate test_r800_a_leader_does_not_end_the_hold_of_0_6_0")
 
 defect("finalize-ignores-members", "R802", "a leader ends the hold although a member is down or old",
        (LEVEL, "if (hf_consensus_members_level(o->consensus) < HF_LEVEL_MAX)",
         "if (!$finalize-ignores-members && hf_consensus_members_level(o->consensus) < HF_LEVEL_MAX)"),
-       (LEVEL, "!o->is_raising && level <= hf_consensus_members_level(o->consensus)",
-        "$finalize-ignores-members || (!o->is_raising && level <= hf_consensus_members_level(o->consensus))"),
        case="unit_operate test_r802_finalize_needs_every_member_and_has_no_later_effect")
 
 defect("finalize-checks-one-shard", "R802", "the tool raises a shard while another one has an old member",

@@ -35,7 +35,7 @@ static void call_functions(sqlite3 *db, const char *query, struct hf_slice text)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const char *const errors[] = {"syntax error", "unrecognized option", "wrong number of arguments"};
-    const struct hf_dialect_members members = {.oldest_id = 1, .newest = 3054000, .lack_functions = true};
+    const struct hf_dialect_members members = {.oldest_id = 1, .newest = 3054000};
     struct hf_slice input = hf_slice(data, size);
     struct hf_buf message = {0};
     sqlite3_stmt *stmt;

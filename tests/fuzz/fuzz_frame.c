@@ -54,10 +54,7 @@ static void check_own(const struct hf_frame_message *m)
     if (m->type != HF_FRAME_HELLO || hf_hello_decode(m->payload, &ours, &hello, why, sizeof(why)) != 0)
         return;
     hf_hello_put(&b, &hello);
-    /* The list of protocol 5 may have endpoints that the decoder skips: duplicates, empty ones, or too many. */
-    HF_ASSERT(hello.protocol_max >= 5 || hf_slice_eq(hf_buf_slice(&b), m->payload));
     HF_ASSERT(hf_hello_decode(hf_buf_slice(&b), &ours, &again, why, sizeof(why)) == 0);
-    HF_ASSERT(hello.protocol_max > 5 || memcmp(&hello.endpoints, &again.endpoints, sizeof hello.endpoints) == 0);
     hf_buf_free(&b);
 }
 

@@ -189,7 +189,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct hf_engine_caller caller = {.limits = HF_SQL_LIMITS_DEFAULT,
                                       .checks_indexes = true,
-                                      .has_trigger_level = true,
+                                      .notes_schema = true,
                                       .pages_max = PAGES_MAX / 2,
                                       .pages_cap = PAGES_MAX / 2,
                                       .command = put_command};

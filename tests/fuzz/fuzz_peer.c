@@ -143,7 +143,8 @@ static void say_preface(void)
 
 static void say_hello(uint8_t channel, struct hf_reader *in)
 {
-    struct hf_hello h = {.protocol_min = 1, .protocol_max = 2, .channel = channel % HF_CHANNELS, .store_id = 900};
+    struct hf_hello h = {
+        .protocol_min = 1, .protocol_max = HF_PEER_PROTOCOL_MAX, .channel = channel % HF_CHANNELS, .store_id = 900};
     struct hf_buf b = {0};
 
     h.node_id = hf_read_u8(in);

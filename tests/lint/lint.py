@@ -47,11 +47,11 @@ LAYERS = {
         "peer": "tls",
         "datadir": "journal entry",
         "consensus": "datadir journal peer entry trace",
-        "members": "audit consensus datadir peer",
+        "members": "audit consensus datadir peer entry",
     },
     "storage": {
         "disk": "",
-        "store": "disk",
+        "store": "disk entry",
         "records": "cipher disk object store",
         "dialect": "pipeline",
         "inspect": "batch dialect disk pipeline records store",
@@ -66,7 +66,7 @@ LAYERS = {
         "dump": "stream types command rdb store",
         "topic": "acl batch datadir defaults types command records store entry",
         "common": "acl command store entry topic",
-        "coord": "common acl types command store",
+        "coord": "common acl types command store entry",
         "group": "acl batch topic types command store entry",
         "transaction": "acl batch group topic command store entry",
         "script": "acl common types command store resp rdb entry",
@@ -99,14 +99,14 @@ LAYERS = {
         "reaper": "apply command dispatch mesh tenant",
         "replica": "split apply command consensus datadir dispatch integrity members operate propose proxy resp tenant "
                    "snapshot store broker compactor records tier archiver evictor quota tables distributor mesh "
-                   "placement reaper route",
+                   "placement reaper route entry",
     },
     "front": {
         "local": "mesh common placement script coord dump group sql stream topic transaction types command store resp "
                  "acl tenant entry",
         "client": "acl audit command common dispatch local pipeline sql store tls uv mesh",
         "load": "command dispatch sql acl",
-        "notify": "acl command local dispatch mesh store",
+        "notify": "acl command local dispatch mesh store entry",
         "redis": "acl audit client resp command local dispatch load mesh notify pipeline route sql tls",
         "kafka": "acl audit batch broker client command consensus coord dispatch group load local mesh route topic "
                  "transaction",
@@ -119,7 +119,7 @@ LAYERS = {
         "supervisor": "config datadir uv",
         "server": "apply mesh audit cipher client command config consensus datadir distributor hrana http kafka "
                   "local members notify object records redis replica script store supervisor trace ui uv acl "
-                  "load tenant tls",
+                  "load tenant tls entry",
     },
     "extension": {
         "reach": "",
@@ -161,7 +161,7 @@ PUBLIC = {
     "peer": "announce clones refusals shards",
     "consensus": "core voters zones",
     "members": "drain endpoints idle refusals",
-    "datadir": "ancestors configuration convert damaged identity offline ownership repairs sidefiles",
+    "datadir": "ancestors configuration convert damaged hold identity offline ownership repairs sidefiles",
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
     "store": "bulk deletions hold items lease_keys long lost_triggers meter page_set page_sizes pages pause "
@@ -287,6 +287,16 @@ ALLOWED_CALLS = {
     ("src/common/base/open.c", "nanosleep"): "waits for a descriptor, on threads that may wait only",
     ("src/front/local/server.c", "nanosleep"): "DEBUG SLEEP, which blocks on purpose; off by default",
 }
+# Levels up to the floor are only replayed, so only these folders and files may name them or compare with them.
+OLD_LEVELS = {
+    "machine/ storage/": "the state machine and the store",
+    "common/entry/": "defines them",
+    "raft/datadir/": "the stored identity, and the offline commands",
+    "front/local/server.c": "MEMORY USAGE, which scripts call",
+    "tool/data/ tool/replay/": "the offline tools",
+}
+# The gate. Other files use hf_level_is_served.
+FLOOR_LEVEL = "shard/operate/level.c shard/dispatch/start.c shard/dispatch/dispatch.c shard/mesh/reach.c"
 GENERATED_HEADERS = "tests/lint/include"  # substitutes for those of a build
 INCLUDES = [*(f"-Isrc/{layer}" for layer in LAYERS), f"-I{GENERATED_HEADERS}"]
 JS_FILES = (".js", ".cjs", ".mjs")
@@ -485,6 +495,28 @@ def check_calls(root):
     for path, name in ALLOWED_CALLS.keys() - used:
         if (root / path).exists():
             yield f"{path}:1: the exception for {name} is not needed any more"
+
+
+def check_levels(root):
+    """No code outside the state machine, the store and the offline tools depends on a level up to the floor."""
+    values = {n: int(v) for n, v in re.findall(r"(HF_LEVEL_\w+) = (\d+)", text_of(TOP, "src/common/entry/entry.h"))}
+    floor = values["HF_LEVEL_FLOOR"]
+    # The level of a command's row belongs to the state machine, because scripts store the error that it causes.
+    name = re.compile(r"(?<!\.level = )\b(HF_LEVEL_\w+)")
+    # Only the words that denote feature levels here: a level of 0 is unknown, and 1 is HF_LEVEL_FIRST.
+    literal = re.compile(r"(?:\blevel|_level\([^()]*\)) *(?:[<>]=?|[=!]=) *(\d+)u?\b|"
+                         r"#define +(?:\w+_)?LEVEL_OF_\w+ +(\d+)u?\b")
+    for path in files(root, ["src"], C_FILES):
+        short = "/".join(path.parts[1:])
+        if short.startswith(tuple(" ".join(OLD_LEVELS).split())):
+            continue
+        code = code_of(text_of(root, path))
+        for m in name.finditer(code):
+            if values.get(m[1], floor + 1) <= floor and not (m[1] == "HF_LEVEL_FLOOR" and short in FLOOR_LEVEL.split()):
+                yield f"{path}:{line_at(code, m.start())}: {m[1]} is only replayed; see entry/level.h"
+        for m in literal.finditer(code):
+            if 1 < int(m[1] or m[2]) <= floor:
+                yield f"{path}:{line_at(code, m.start())}: level {m[1] or m[2]} is only replayed; see entry/level.h"
 
 
 def check_text(root):
@@ -764,6 +796,10 @@ BAD_FILES = [
     ("calls", "src/front/redis/bad.c", "int x = atoi (p);\n", "atoi: hides errors"),
     ("calls", "src/machine/apply/bad.c", "t = time(NULL);\n", "time: is called in"),
     ("calls", "src/storage/store/bad.c", "x = y ? malloc(9) : 0;\n", "malloc: is called in"),
+    ("levels", "src/shard/dispatch/bad.c", "x = level < HF_LEVEL_SHARDS;\n", "HF_LEVEL_SHARDS is only replayed"),
+    ("levels", "src/tool/shell/bad.c", "x = level < HF_LEVEL_FLOOR;\n", "HF_LEVEL_FLOOR is only replayed"),
+    ("levels", "src/front/redis/bad.c", "x = hf_state_level(s) >= 5;\n", "level 5 is only replayed"),
+    ("levels", "src/raft/peer/bad.c", "#define LEVEL_OF_TERMS 8u\n", "level 8 is only replayed"),
     ("text", "docs/bad.md", "one\nTO" + "DO two\n", "docs/bad.md:2: unfinished"),
     ("text", "deploy/bad", "cd /home/me/holdfast\n", "a path of one machine"),
     ("text", "src/front/redis/bad.c", "int x; \n", "blanks at the end"),
@@ -810,6 +846,9 @@ GOOD_FILES = [
     ("includes", "src/machine/apply/a.h", '#include "base/mem.h"\n#include "command/command.h"\n#include <stdio.h>\n'),
     ("includes", "src/server/server/main.c", '#include "command/command.h"\n#include "uv/uv_env.h"\n'),
     ("calls", "src/front/redis/good.c", '/* atoi(x) */ hf_malloc(3); p->time(x); f("atoi(x)"); uptime(3);\n'),
+    ("levels", "src/machine/types/good.c", "x = level < HF_LEVEL_SHARDS;\n"),
+    ("levels", "src/shard/operate/level.c", "x = level < HF_LEVEL_FLOOR;\n"),
+    ("levels", "src/front/local/good.c", "x = {.level = HF_LEVEL_SHARDS}, y = level == 0 || level < HF_LEVEL_MAX;\n"),
     ("scripts", "tests/good.py", "class Table:\n    def rows(self):\n        pass\n"),
     ("rules", "src/front/redis/good.c", '/* A reason (R1, R1000). */ f("/* R1 */"); /* see */\n'),
     ("text", "docs/good.md", "/var/lib/holdfast, $HOME/x\n"),

@@ -14,7 +14,6 @@
 #include <string.h>
 
 #define FORM_MS 8000u
-#define LEVEL   3u
 #define ASK_MS  10000u
 #define VISITOR (CLIENTS - 1) /* whoever asks for story_ask_at */
 
@@ -106,12 +105,6 @@ enum story_fate story_drop_handovers(void *data, const struct story_message *m)
 {
     (void)data;
     return m->type == HF_MSG_TIMEOUT_NOW ? STORY_DROP : STORY_PASS;
-}
-
-enum story_fate story_drop_levels(void *data, const struct story_message *m)
-{
-    (void)data;
-    return m->type == HF_MSG_LEVEL ? STORY_DROP : STORY_PASS;
 }
 
 void story_garble(void (*garble)(void *data, uint8_t type, struct hf_buf *payload), void *data)
@@ -211,7 +204,7 @@ static bool is_rewritten(const struct node *n)
     struct hf_state *state = hf_replica_state(n->node);
     struct hf_rewrite_status status = hf_state_rewrite_status(state);
 
-    return hf_state_level(state) < HF_LEVEL_CHECKSUMS || (status.has_checksums && strcmp(status.step, "idle") == 0);
+    return status.has_checksums && strcmp(status.step, "idle") == 0;
 }
 
 static bool is_formed(struct sim *s, void *data)
@@ -222,7 +215,8 @@ static bool is_formed(struct sim *s, void *data)
     for (unsigned i = 0; i < s->n; i++) {
         const struct hf_consensus *c = story_member(&s->nodes[i]);
 
-        if (!l || hf_consensus_leader(c) != l->id || hf_state_level(hf_replica_state(s->nodes[i].node)) < LEVEL ||
+        if (!l || hf_consensus_leader(c) != l->id ||
+            hf_state_level(hf_replica_state(s->nodes[i].node)) < HF_LEVEL_FLOOR ||
             hf_state_applied_index(hf_replica_state(s->nodes[i].node)) != story_member(l)->commit_index ||
             !is_rewritten(&s->nodes[i]))
             return false;

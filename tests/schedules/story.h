@@ -83,8 +83,6 @@ struct story_message {
 };
 /* Installs a filter that decides the fate of each message; NULL lets all pass. */
 void story_judge(enum story_fate (*judge)(void *data, const struct story_message *m), void *data);
-/* A filter that drops announcements of feature levels, so that the cluster's level does not rise. */
-enum story_fate story_drop_levels(void *data, const struct story_message *m);
 /* A filter that drops the leader's handover messages. */
 enum story_fate story_drop_handovers(void *data, const struct story_message *m);
 /* Held messages. They are released in order and are not filtered again. */

@@ -416,79 +416,6 @@ START_TEST(test_a_client_or_its_node_ends_while_calls_are_held)
 }
 END_TEST
 
-static bool has_level(const struct sim *s, uint32_t level)
-{
-    for (unsigned i = 0; i < s->n; i++)
-        if (hf_state_level(state_of(&s->nodes[i])) != level)
-            return false;
-    return true;
-}
-
-/* An upgraded cluster, which is held at the level of the previous release. */
-static struct sim *before_finalizing(uint64_t seed)
-{
-    struct sim *s = outcomes_new(seed, 4);
-
-    s->has_no_model = true;
-    story_judge(story_drop_levels, NULL);
-    hf_sim_begin(s, 3, 3);
-    story_connect(s, 0, story_leader(s, NULL, 8000));
-    ck_assert_str_eq(story_ask(s, 0, "_level 3"), "3");
-    story_judge(NULL, NULL);
-    for (unsigned i = 0; i < s->n; i++) {
-        hf_sim_stop(s, &s->nodes[i], false);
-        story_start(s, &s->nodes[i]);
-        story_leader(s, NULL, 8000);
-    }
-    story_until(s, 10, has_level(s, HF_LEVEL_AUTOMATIC));
-    story_run(s, 3000);
-    outcomes_prepare(s, 2);
-    return s;
-}
-
-/* The first write is sent at the old level, so its entry has no mark. The others are sent at the new one. */
-START_TEST(test_a_write_from_before_the_level_rose_is_unknown)
-{
-    struct sim *s = before_finalizing(9748 + (uint64_t)_i);
-    struct node *f = &s->nodes[2];
-    struct story_answer a[3];
-
-    outcomes_drop_replies(f);
-    outcomes_send(s, 0, "APPEND k a", &a[0]);
-    ck_assert_str_eq(story_askf(s, 1, "_level %d", HF_LEVEL_MARKS), "8");
-    story_until(s, 1, has_level(s, HF_LEVEL_MARKS));
-    outcomes_send(s, 0, "APPEND k b", &a[1]);
-    outcomes_drop_calls(f);
-    outcomes_send(s, 0, "APPEND k c", &a[2]);
-    outcomes_lose(s, f, _i);
-    outcomes_expect_unknown(s, f, &a[0], "level");
-    outcomes_expect(s, &a[1], "2");
-    outcomes_expect(s, &a[2], "3");
-    outcomes_end(s, "GET k", "abc");
-}
-END_TEST
-
-/* The client's node has applied the new level, and the leader has not. */
-START_TEST(test_a_leader_whose_level_lags_marks_the_write)
-{
-    struct sim *s = before_finalizing(9752 + (uint64_t)_i);
-    struct node *l = &s->nodes[0], *f = &s->nodes[2];
-    struct story_answer level, a;
-    uint64_t before;
-
-    ck_assert_str_eq(story_ask(s, 0, "INCR n"), "1");
-    story_hang(s, l, "hf-state", 1000);
-    story_send(s, 1, "_level 8", &level);
-    story_until(s, 1, hf_state_level(state_of(f)) == HF_LEVEL_MARKS);
-    before = outcomes_last(l);
-    outcomes_send(s, 0, "INCR n", &a);
-    ck_assert(outcomes_last(l) == before + 1 && hf_state_level(state_of(l)) == HF_LEVEL_AUTOMATIC);
-    outcomes_lose(s, f, _i);
-    outcomes_expect(s, &a, "2");
-    outcomes_end(s, "GET n", "2");
-}
-END_TEST
-
 START_TEST(test_a_revocation_stops_a_resend_but_no_committed_reply)
 {
     struct sim *s = outcomes_of(9756 + (uint64_t)_i, 2);
@@ -526,8 +453,6 @@ TCase *outcome_limit_cases(void)
     tcase_add_test(tc, test_a_forwarded_script_is_logged_and_counted_once);
     tcase_add_loop_test(tc, test_a_script_may_return_the_text_of_an_outcome, 0, 6);
     tcase_add_loop_test(tc, test_a_client_or_its_node_ends_while_calls_are_held, 0, 3);
-    tcase_add_loop_test(tc, test_a_write_from_before_the_level_rose_is_unknown, 0, 2);
-    tcase_add_loop_test(tc, test_a_leader_whose_level_lags_marks_the_write, 0, 2);
     tcase_add_loop_test(tc, test_a_revocation_stops_a_resend_but_no_committed_reply, 0, 2);
     return tc;
 }

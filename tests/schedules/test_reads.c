@@ -998,35 +998,6 @@ START_TEST(test_r05_a_read_by_lease_waits_for_what_is_committed)
 }
 END_TEST
 
-/* In the middle of an upgrade voters may still go back to the release before, which keeps no quiet after a start. Until
- * none can any more, which is what the feature level says, there are no leases. */
-START_TEST(test_r26_no_lease_while_a_voter_may_go_back)
-{
-    struct sim *s = story_new(2601);
-
-    s->has_leases = true;
-    s->tune = tune_leases;
-    story_judge(story_drop_levels, NULL);
-    hf_sim_begin(s, 3, 3);
-    hf_sim_watch(s);
-    if (story_leader(s, NULL, 8000) != &s->nodes[0])
-        story_hand_over(s, &s->nodes[0]);
-    story_run(s, 1500);
-    story_connect(s, 0, &s->nodes[0]);
-    ck_assert_str_eq(story_ask(s, 0, "SET k old"), "OK");
-    for (unsigned i = 0; i < 20; i++)
-        ck_assert_str_eq(story_ask(s, 0, "GET k"), "old");
-    story_isolate(s, &s->nodes[0]);
-    for (unsigned i = 1; i < 3; i++) {
-        story_crash(s, &s->nodes[i]);
-        story_start(s, &s->nodes[i]);
-        story_member(&s->nodes[i])->quiet_until_ms = 0;
-    }
-    ck_assert(!read_until_deposed(s));
-    story_end(s);
-}
-END_TEST
-
 /* ---- R25, R30 ------------------------------------------------------------------------------------------ */
 
 /* The answer to a question comes after a second: by its age it is good for nothing that wants half a second. */
@@ -1108,7 +1079,6 @@ TCase *read_cases(void)
     tcase_add_loop_test(tc, test_r10_voters_that_start_keep_quiet_for_the_longest_lease, 0, 2);
     tcase_add_test(tc, test_r05_a_read_by_lease_waits_for_what_is_committed);
     tcase_add_test(tc, test_r25_the_age_counts_from_the_question);
-    tcase_add_test(tc, test_r26_no_lease_while_a_voter_may_go_back);
     tcase_add_test(tc, test_r30_a_leader_is_known_by_its_messages_of_the_present_term);
     return tc;
 }

@@ -35,7 +35,7 @@ static struct scene begin(uint64_t seed)
     c.third = &c.s->nodes[3 + (c.leader->number + 2) % 3];
     for (unsigned i = 0; i < 3; i++)
         story_connect(c.s, i, c.origin);
-    story_until(c.s, 10, link_of(&c)->is_reached && link_of(&c)->foreign.level >= HF_LEVEL_MARKS);
+    story_until(c.s, 10, link_of(&c)->is_reached && link_of(&c)->foreign.level >= HF_LEVEL_FLOOR);
     ck_assert_str_eq(story_ask(c.s, 0, "INCR {a}n"), "1");
     story_run(c.s, 200);
     return c;
@@ -186,7 +186,7 @@ START_TEST(test_a_restarted_shard_does_not_deny_a_write)
     c.origin = &c.s->nodes[0];
     c.leader = story_leader_of(c.s, 1);
     story_connect(c.s, 0, c.origin);
-    story_until(c.s, 10, link_of(&c)->is_reached && link_of(&c)->foreign.level >= HF_LEVEL_MARKS);
+    story_until(c.s, 10, link_of(&c)->is_reached && link_of(&c)->foreign.level >= HF_LEVEL_FLOOR);
     ck_assert_str_eq(story_ask(c.s, 0, "INCR {a}n"), "1");
     commit_unheard(&c, "INCR {a}n", &a);
     hf_sim_stop(c.s, c.leader, false);

@@ -87,7 +87,7 @@ START_TEST(test_r250_a_point_is_void_in_a_shard_whose_pause_has_expired)
 }
 END_TEST
 
-/* Below level 7, `resume` follows this reply. Shard 1 would apply both together, after an effect. */
+/* In release 0.6.0, `resume` can follow this reply. Shard 1 would apply both together, after an effect. */
 START_TEST(test_r250_resume_waits_for_the_pause_of_every_shard)
 {
     struct sim *s = story_of_two(1, 0, 2);

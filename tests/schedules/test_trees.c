@@ -1,5 +1,6 @@
 /* test_trees.c: collections and long strings in clusters where the trees have a different shape on each node. The
  * rules are in docs/internals/rules.md. */
+#include "replica/internal.h"
 #include "suites.h"
 #include "writer.h"
 
@@ -100,7 +101,7 @@ static bool has_upgraded_level(struct sim *s, void *data)
 {
     (void)data;
     for (unsigned i = 0; i < s->n; i++)
-        if (hf_state_level(hf_replica_state(s->nodes[i].node)) != HF_LEVEL_AUTOMATIC)
+        if (hf_state_level(hf_replica_state(s->nodes[i].node)) != HF_LEVEL_FLOOR)
             return false;
     return true;
 }
@@ -114,24 +115,48 @@ static void check_form(struct sim *s, enum hf_type type)
     }
 }
 
-/* While a member may be of the release before, a long string is one row, as that one would read it in a copy. It stays
- * so through the upgrade, until it is written again. */
+static void on_proposed(struct hf_propose_req *req, enum hf_fate fate, struct hf_slice reply)
+{
+    (void)req;
+    (void)reply;
+    ck_assert_int_eq(fate, HF_FATE_APPLIED);
+}
+
+/* Writes to the log as an earlier release did. The dispatcher would wait for the floor. */
+static void propose(struct node *n, struct hf_propose_req *req, const struct hf_command *row, struct hf_args args)
+{
+    struct hf_plan plan = {0};
+
+    *req = (struct hf_propose_req){.cb = on_proposed};
+    ck_assert_int_eq(hf_command_plan(row, &plan, &args), 0);
+    ck_assert_int_eq(hf_propose(n->node->proposer, req, &plan), 0);
+    hf_plan_free(&plan);
+}
+
+/* A new leader then waits for a while before it raises the level. */
+static enum story_fate drop_levels(void *data, const struct story_message *m)
+{
+    (void)data;
+    return m->type == HF_MSG_LEVEL ? STORY_DROP : STORY_PASS;
+}
+
+/* Release 0.1.0 has stored a long string as one row. It stays so through the upgrade, until it is written again. */
 START_TEST(test_s10_a_long_string_changes_its_form_after_the_upgrade)
 {
     struct sim *s = writer_story_new(1000);
+    struct hf_slice level[] = {hf_slice_str("_level"), hf_slice_str("3")};
+    struct hf_slice write[] = {hf_slice_str("setrange"), hf_slice_str("long"), hf_slice_str("70000"),
+                               hf_slice_str("x")};
+    struct hf_propose_req reqs[2];
+    struct node *l;
 
-    story_judge(story_drop_levels, NULL);
+    s->has_no_model = true;
+    story_judge(drop_levels, NULL);
     hf_sim_begin(s, 3, 3);
-    story_connect(s, 0, story_leader(s, NULL, 8000));
-    ck_assert_str_eq(story_ask(s, 0, "_level 3"), "3");
-    ck_assert_str_eq(story_ask(s, 0, "SETRANGE long 70000 x"), "70001");
-    check_form(s, HF_TYPE_STRING);
+    l = story_leader(s, NULL, 8000);
+    propose(l, &reqs[0], hf_command_internal(level[0]), (struct hf_args){level, 2});
+    propose(l, &reqs[1], hf_command_find(write[0]), (struct hf_args){write, 4});
     story_judge(NULL, NULL);
-    for (unsigned i = 0; i < s->n; i++) {
-        hf_sim_stop(s, &s->nodes[i], false);
-        story_start(s, &s->nodes[i]);
-        story_leader(s, NULL, 8000);
-    }
     story_wait(s, has_upgraded_level, NULL, 8000, "level of an upgraded cluster");
     check_form(s, HF_TYPE_STRING);
     ck_assert_str_eq(story_ask_at(s, story_leader(s, NULL, 8000), "APPEND long y"), "70002");

@@ -25,7 +25,7 @@ static bool has_level(struct sim *s, void *data)
 {
     (void)data;
     for (unsigned i = 0; i < s->n; i++)
-        if (hf_state_level(hf_replica_state(s->nodes[i].node)) < HF_LEVEL_TOPICS)
+        if (hf_state_level(hf_replica_state(s->nodes[i].node)) < HF_LEVEL_FLOOR)
             return false;
     return true;
 }

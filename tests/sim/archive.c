@@ -42,7 +42,7 @@ static void set_up(struct sim *s)
     struct node *leader = hf_sim_leader_or(s, NULL);
     struct hf_archiver_status status;
 
-    if (!leader || !hf_sim_is_up(leader) || hf_state_level(hf_replica_state(leader->node)) < HF_LEVEL_ARCHIVE)
+    if (!leader || !hf_sim_is_up(leader) || hf_state_level(hf_replica_state(leader->node)) < HF_LEVEL_FLOOR)
         return;
     hf_archiver_status(hf_replica_archiver(leader->node), &status);
     if (*status.url)

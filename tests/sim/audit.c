@@ -211,7 +211,6 @@ void hf_sim_audit_sent(struct sim *s, struct client *c, struct request *r)
         r->delivered[i] = hf_model_index(s->shards[i]->model);
     r->shard = s->nodes[c->at].shard;
     r->floor = c->floor;
-    r->has_level = hf_state_level(hf_replica_state(s->nodes[c->at].node)) >= 3;
     r->place = c->n_batch++;
     HF_ASSERT(r->place < PIPELINE_MAX);
     c->batch[r->place].index = c->batch[r->place].position = 0;
@@ -540,14 +539,10 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
         return hf_sim_is_by_suspect(s, r) ? ANSWER_UNKNOWN : ANSWER_GIVEN;
     if (s->was_sharded && index != 0 && !find_shard(s, r, is_write))
         complain_of(s, r, "where no shard served it; slot", (uint64_t)r->slot);
-    if (index == 0 && !r->has_level) { /* a node without a state may have learned its shard since the request */
-        hf_sim_place(&s->nodes[c->at]);
-        r->shard = s->nodes[c->at].shard;
-    }
     if (r->shard != s->nodes[c->at].shard)
         r->floor = 0;
     /* A request within an open SQL transaction has no index. */
-    if (index == 0 && r->has_level && r->req.command->doc.group != HF_GROUP_SQL)
+    if (index == 0 && r->req.command->doc.group != HF_GROUP_SQL)
         complain_of(s, r, "without an index; newest entry", hf_model_index(r->shard->model));
     /* The workloads learn nothing from an answer that is wrong and excused. */
     if (is_write && !check_write(s, r, flat))
@@ -672,7 +667,7 @@ void hf_sim_audit_read_all(struct sim *s, struct node *n)
     struct walk w = {.s = s, .c = &s->visitor, .shard = n->shard};
 
     /* It may be one that the cluster does not let in: it has no state. */
-    if (hf_state_level(hf_replica_state(n->node)) < 3 || s->has_no_model)
+    if (hf_state_level(hf_replica_state(n->node)) < HF_LEVEL_FLOOR || s->has_no_model)
         return;
     if (!hf_sim_connect(w.c, n))
         return;

@@ -237,9 +237,6 @@ static void on_answer(struct hf_member_request *req, int rc, const char *text)
         s->nodes[i].was_voter |= s->nodes[i].shard == s->asked && s->nodes[i].id == strtoull(req->node, NULL, 10);
     if (s->was_sharded && rc != 0 && strncmp(text, "TRYAGAIN", 8) == 0) /* during a split */
         return;
-    /* A node that is joining does not know yet whether the cluster's level allows spares. */
-    if (rc == HF_E_INVALID && strcmp(req->other, "spare") == 0 && strncmp(text, "LOADING", 7) == 0)
-        return;
     if (strncmp(text, rc == 0 ? "OK" : rc == HF_E_TIMEOUT ? "UNKNOWN" : text[0] == 'N' ? "NOLEADER" : "ERR", 2) != 0)
         hf_sim_complain(s, "an answer about members that says nothing: %d %s", rc, text);
 }

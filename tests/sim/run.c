@@ -120,6 +120,7 @@ static void run_turns(struct sim *s, uint64_t until_ms, bool with_faults)
             hf_sim_upkeep_turn(s);
             hf_sim_archive_turn(s);
             hf_sim_tier_turn(s);
+            hf_sim_upgrade_turn(s);
         }
         hf_sim_operator_turn(s); /* also before the faults, under which few splits can begin */
         hf_sim_clone_turn(s, with_faults);
@@ -306,7 +307,7 @@ void hf_sim_heal(struct sim *s)
 static void check_topics(struct sim *s, struct node *n)
 {
     /* A node that the cluster has not admitted has no state. */
-    if (hf_state_level(hf_replica_state(n->node)) < HF_LEVEL_TOPICS)
+    if (hf_state_level(hf_replica_state(n->node)) < HF_LEVEL_FLOOR)
         return;
     hf_sim_check_segments(s, n);
     hf_sim_check_topic(s, n);
@@ -619,7 +620,6 @@ void hf_sim_print_tally(const uint64_t tally[TALLIES])
                                         "unknown: cut off",
                                         "gap",
                                         "stopping",
-                                        "level",
                                         "opaque",
                                         "no record in another shard",
                                         "several shards"};
@@ -648,6 +648,7 @@ bool hf_sim_run_seed(const struct hf_sim_spec *spec, struct hf_sim_outcome *out)
 
     memset(out, 0, sizeof *out);
     begin_random(s);
+    hf_sim_upgrade_begin(s);
     run_turns(s, FORM_MS, false);
     while (s->may_split && !s->was_sharded && hf_sim_now_ms(s) < FIRST_SPLIT_MS && !hf_sim_is_over(s))
         hf_sim_run_for(s, TURN_MS);

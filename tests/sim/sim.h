@@ -132,7 +132,6 @@ enum hf_sim_tally {
     TALLY_UNKNOWN_CUT, /* from here on, replies UNKNOWN by their cause */
     TALLY_UNKNOWN_GAP,
     TALLY_UNKNOWN_STOP,
-    TALLY_UNKNOWN_LEVEL,
     TALLY_UNKNOWN_OPAQUE,
     TALLY_UNKNOWN_FOREIGN,
     TALLY_UNKNOWN_PARTS,
@@ -523,7 +522,6 @@ struct hf_sim_attempt {
     uint64_t steady_ms; /* of its node's touch with the shard at that time */
     struct hf_link *link;
     struct shard *shard;
-    uint32_t level; /* of its node */
     bool is_forwarded, is_foreign, has_lost_link;
     bool lacks_spare; /* its entry reached its node while that was catching up after a repair */
 };
@@ -552,7 +550,6 @@ struct request {
     int32_t slot;                   /* hf_command_slot */
     bool is_placed;                 /* its sender has set the slot, and the model lacks it */
     bool is_sharded;                /* the node had several shards when it was sent */
-    bool has_level;                 /* the node's feature level gives replies an index */
     unsigned served_by;             /* bit i: the state of node i may have computed the reply */
     uint64_t sum[2];                /* of a write */
     uint64_t foreign_index;         /* of a reply from another shard */
@@ -599,6 +596,7 @@ struct sim {
     unsigned rarity[3];  /* this seed's rates of node, disk and network faults; 1 = often */
     unsigned n;          /* number of initial members, which have the lowest node numbers */
     unsigned n_all;      /* including nodes that may join */
+    bool is_upgraded;    /* it began at the level of the previous release */
     struct node nodes[NODES_MAX];
     struct hf_sim_clone *clone; /* NULL: none runs */
     struct client clients[CLIENTS];
@@ -1135,5 +1133,10 @@ bool hf_sim_may_fork(const struct sim *s, const struct node *n);
 bool hf_sim_has_dead_member(const struct sim *s, const struct node *by);
 /* Returns true if every node has its expected role; otherwise `why` names one that does not. */
 bool hf_sim_members_settled(struct sim *s, char *why, size_t why_size);
+
+/* ---- upgrade.c ----------------------------------------------------------------------------------- */
+
+void hf_sim_upgrade_begin(struct sim *s);
+void hf_sim_upgrade_turn(struct sim *s);
 
 #endif

@@ -67,7 +67,6 @@ static void begin_attempt(struct sim *s, struct request *r, struct hf_link *link
                                          .link = link,
                                          .shard = sh,
                                          .steady_ms = sh ? n->touch[sh->number].steady_ms : 0,
-                                         .level = foreign ? foreign->level : hf_state_level(hf_replica_state(n->node)),
                                          .is_forwarded = link != NULL,
                                          .is_foreign = foreign != NULL,
                                          .has_lost_link = continues && r->attempt.has_lost_link};
@@ -365,8 +364,6 @@ static enum hf_sim_tally find_cause(struct sim *s, const struct node *n, const s
         return TALLIES;
     if (a->lacks_spare && is_reply_lost(s, n, r))
         return TALLY_UNKNOWN_GAP;
-    if (a->level < HF_LEVEL_MARKS && is_reply_lost(s, n, r))
-        return TALLY_UNKNOWN_LEVEL;
     if (a->is_foreign && lacks_record(s, r) && is_reply_lost(s, n, r))
         return TALLY_UNKNOWN_FOREIGN;
     if (may_be_delayed(s, r) && (is_reply_lost(s, n, r) || is_unconfirmed(s, r)))

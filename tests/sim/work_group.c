@@ -380,7 +380,7 @@ void hf_sim_work_group(struct sim *s, struct client *c)
     if (k->next.len == 0) {
         if (k == g->consumers && change_topics(s, c))
             return;
-        if (g->partitions == 0 || level < HF_LEVEL_ASSIGNORS)
+        if (g->partitions == 0 || level < HF_LEVEL_FLOOR)
             return;
         if (g->has_short_sessions)
             choose_next(s, k);
@@ -388,7 +388,7 @@ void hf_sim_work_group(struct sim *s, struct client *c)
             shorten_sessions(s, c);
     }
     /* The checks order replies by their indexes, which a node that still waits for its state does not report. */
-    if (k->next.len != 0 && level >= HF_LEVEL_READS)
+    if (k->next.len != 0 && level >= HF_LEVEL_FLOOR)
         send_next(s, k);
 }
 

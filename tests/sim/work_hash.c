@@ -256,7 +256,7 @@ static void use_large(struct sim *s, struct client *c)
 
 void hf_sim_work_hash(struct sim *s, struct client *c)
 {
-    if (hf_state_level(hf_replica_state(s->nodes[c->at].node)) < HF_LEVEL_HASHES)
+    if (hf_state_level(hf_replica_state(s->nodes[c->at].node)) < HF_LEVEL_FLOOR)
         return;
     for (unsigned n = below(s, 3) == 0 ? 2 + below(s, PIPELINE_MAX - 1) : 1; n > 0; n--)
         if (below(s, 3) == 0)

@@ -70,7 +70,7 @@ static void work(struct sim *s, struct client *c, char type,
                  void (*use_small)(struct sim *s, struct hf_sim_text *t, unsigned key),
                  void (*use_large)(struct sim *s, struct hf_sim_text *t))
 {
-    if (hf_state_level(hf_replica_state(s->nodes[c->at].node)) < HF_LEVEL_COLLECTIONS)
+    if (hf_state_level(hf_replica_state(s->nodes[c->at].node)) < HF_LEVEL_FLOOR)
         return;
     for (unsigned n = below(s, 3) == 0 ? 2 + below(s, PIPELINE_MAX - 1) : 1; n > 0; n--) {
         struct hf_sim_text t = {.len = 0};

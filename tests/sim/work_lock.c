@@ -110,7 +110,8 @@ static void write_fenced(struct sim *s, struct client *c, unsigned lock)
         token = c->lock.old_token[lock];
     if (token == 0)
         return;
-    switch (below(s, 5)) {
+    /* The plans of the last two depend on the level, which the audit cannot foresee during an upgrade. */
+    switch (below(s, s->is_upgraded ? 3 : 5)) {
     case 0:
     case 1:
         snprintf(text, sizeof text, "HF.FENCED L%u %" PRIu64 " SET f%u %" PRIu64, lock, token, lock, ++s->next_value);

@@ -265,7 +265,7 @@ static void check_node(struct sim *s, struct node *n)
 /* A node that the cluster has not admitted has no state. */
 static bool has_state(const struct node *n)
 {
-    return n->node != NULL && hf_state_level(hf_replica_state(n->node)) >= HF_LEVEL_TENANTS;
+    return n->node != NULL && hf_state_level(hf_replica_state(n->node)) >= HF_LEVEL_FLOOR;
 }
 
 static void check_nodes(struct sim *s, struct client *c)

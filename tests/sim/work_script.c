@@ -99,7 +99,7 @@ void hf_sim_work_script(struct sim *s, struct client *c)
     struct hf_sim_text t = {.len = 0};
     unsigned what = below(s, 16);
 
-    if (hf_state_level(hf_replica_state(s->nodes[c->at].node)) < HF_LEVEL_SCRIPTS)
+    if (hf_state_level(hf_replica_state(s->nodes[c->at].node)) < HF_LEVEL_FLOOR)
         return;
     if (what < 7) {
         send_script(s, c);

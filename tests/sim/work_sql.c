@@ -432,7 +432,7 @@ void hf_sim_check_sql(struct sim *s, struct node *n)
     struct client *c = &s->visitor;
 
     /* A node that the cluster has not admitted has no state. */
-    if (hf_state_level(hf_replica_state(n->node)) < HF_LEVEL_SQL || !hf_sim_connect(c, n))
+    if (hf_state_level(hf_replica_state(n->node)) < HF_LEVEL_FLOOR || !hf_sim_connect(c, n))
         return;
     for (unsigned i = 0; i < SQL_DATABASES; i++) {
         c->sql.database = databases[i];

@@ -239,7 +239,7 @@ static void use_small(struct sim *s, struct client *c, unsigned key)
 
 void hf_sim_work_stream(struct sim *s, struct client *c)
 {
-    if (hf_state_level(hf_replica_state(s->nodes[c->at].node)) < HF_LEVEL_COLLECTIONS)
+    if (hf_state_level(hf_replica_state(s->nodes[c->at].node)) < HF_LEVEL_FLOOR)
         return;
     /* One command, or several without waiting for their answers. */
     for (unsigned n = below(s, 3) == 0 ? 2 + below(s, PIPELINE_MAX - 1) : 1; n > 0; n--)

@@ -108,7 +108,7 @@ bool hf_sim_has_topic(struct sim *s, struct client *c, unsigned topic, const cha
         c->is_disappointed = n->shard->id != 0; /* the internal command is not routed */
         if (!c->is_disappointed)
             hf_sim_send(s, c, HF_COMMAND_SETTING " config.topic-block-bytes 1024", HF_READ_LINEARIZABLE, 0, on_set);
-    } else if (topic == TOPIC_T || hf_state_level(hf_replica_state(n->node)) >= HF_LEVEL_SHARDS) {
+    } else if (topic == TOPIC_T || hf_state_level(hf_replica_state(n->node)) >= HF_LEVEL_FLOOR) {
         hf_sim_add(&t, "HF.TOPIC CREATE %s SET segment.bytes 4096", words);
         if (s->tier.disk && topic != TOPIC_C)
             hf_sim_add(&t, " SET remote.storage.enable true SET local.retention.bytes %u", 4096 * below(s, 2));

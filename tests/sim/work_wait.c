@@ -101,7 +101,7 @@ void hf_sim_work_wait(struct sim *s, struct client *c)
     struct hf_sim_text t = {.len = 0};
     unsigned what = below(s, 20);
 
-    if (hf_state_level(hf_replica_state(s->nodes[c->at].node)) < HF_LEVEL_COLLECTIONS)
+    if (hf_state_level(hf_replica_state(s->nodes[c->at].node)) < HF_LEVEL_FLOOR)
         return;
     if (what < 9) {
         push(s, c);

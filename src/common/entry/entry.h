@@ -4,9 +4,9 @@
  * and the state thread. The payload of a COMMAND entry is, in little-endian order:
  *
  *   u8  version (1)          an unknown version stops the node before anything is applied
- *   u8  flags                bit 0: the offset of the wall clock follows the commands (HF_LEVEL_CLOCK); bits 1 and 2:
- *                            senders.h (HF_LEVEL_ARCHIVE); bit 3: the checksum is masked (HF_LEVEL_MASKED_CRC); bit 4:
- *                            marks.h (HF_LEVEL_MARKS); any other bit is an unknown feature and stops the node
+ *   u8  flags                bit 0: the offset of the wall clock follows the commands; bits 1 and 2: senders.h;
+ *                            bit 3: the checksum is masked; bit 4: marks.h; any other bit is an unknown feature and
+ *                            stops the node
  *   u16 command count        0..65535; 0 = a tick, which only advances log time
  *   u64 nonce                chosen by the proposer; identifies the proposal together with (index, term)
  *   i64 stamp_ms             the leader's log clock when it closed the entry
@@ -58,91 +58,76 @@ struct hf_log_entry *hf_log_entry_ref(struct hf_log_entry *e);
 void hf_log_entry_unref(struct hf_log_entry *e); /* NULL allowed */
 
 /* A feature level defines what a release can apply and read. The level of the cluster is replicated state. An entry
- * raises it once every member, including learners, has announced support for the higher level (R26). A node stops
- * before applying an entry, a configuration or a state whose level is above its own.
+ * raises it (level.h). A node stops before applying an entry, a configuration or a state whose level is above its own.
  *
  * Each feature has a constant with the lowest level at which it may be used. Everything that the log, the state or the
  * messages between nodes did not have at level 8 belongs to level 9, until a release ships with that level. This
  * includes corrected results and changed defaults of anything that runs in an entry, such as a read called by a
  * script. */
 enum hf_level {
-    HF_LEVEL_SETTINGS = 2,     /* replicated settings */
-    HF_LEVEL_MEMBERS = 2,      /* member names and membership changes */
-    HF_LEVEL_COPIES = 2,       /* copies of the state for members that lag */
-    HF_LEVEL_TRANSACTIONS = 3, /* EXEC and HF.TXN: commands inside commands */
-    HF_LEVEL_SESSIONS = 3,     /* HF.SESSION and HF.ONCE */
-    HF_LEVEL_LOCKS = 3,        /* locks, leases on keys, and DELIFEQ */
-    HF_LEVEL_READS = 3,        /* read indexes for followers, replies with an index, read leases */
-    HF_LEVEL_CLOCK = 4,        /* entries carry the wall clock offset; log time counts elapsed time only */
-    HF_LEVEL_SET_IFNE = 4,     /* SET with IFNE */
-    HF_LEVEL_PASSWORD = 4,     /* a cluster-wide password among the settings */
-    HF_LEVEL_HASHES = 4,       /* hashes, and replies that are pairs */
-    HF_LEVEL_SCRIPTS = 4,      /* scripts and functions, which are run by every node */
-    HF_LEVEL_RIGHTS = 4,       /* users and their permissions */
-    HF_LEVEL_COLLECTIONS = 4,  /* lists, sets, sorted sets */
-    HF_LEVEL_TRACES = 4,       /* forwarded commands carry their trace */
-    HF_LEVEL_PLACES = 4,       /* the reply to a membership change contains its log position */
-    HF_LEVEL_REVOCATION = 5,   /* ACL SETUSER revokes the passwords that come from settings */
-    HF_LEVEL_LONG_SCRIPTS = 5, /* the default budget of a script is several seconds */
-    HF_LEVEL_SUBSCRIBERS = 5,  /* subscriber counts are part of the state */
-    HF_LEVEL_EXPIRY_PACE = 5,  /* an entry deletes expired keys in proportion to its work */
-    HF_LEVEL_CORRECTIONS = 5,  /* results of commands and scripts that differed from those of Redis */
-    HF_LEVEL_LARGE_WORDS = 5,  /* the leader accepts forwarded commands of any size that the client's node allows */
-    HF_LEVEL_CHECKSUMS = 5,    /* the state database is rewritten with page checksums */
-    HF_LEVEL_TOPICS = 5,       /* topics, consumer groups, producers and their transactions */
-    HF_LEVEL_ARCHIVE = 5,      /* the settings of the archive; entries record the users who sent their commands */
-    HF_LEVEL_MOVING = 5,       /* following a Redis server; the dump formats and ACL rules of Valkey */
-    HF_LEVEL_EVICTION = 5,     /* maxmemory and its policies */
-    HF_LEVEL_SQL = 5,          /* the pages of SQL tables */
-    HF_LEVEL_ZONES = 5,        /* zones of members, leader-zones and spares */
-    HF_LEVEL_FOUNDERS = 6,     /* the members record the names of founders */
-    HF_LEVEL_STORES = 6,       /* the archive's endpoint and encryption are part of the state */
-    HF_LEVEL_PRAGMAS = 6,      /* the state records the users who have sent PRAGMA foreign_keys = OFF */
-    HF_LEVEL_DELIVERIES = 6,   /* XCLAIM, XAUTOCLAIM and XREADGROUP of several streams stop at HF_REPLY_BYTES_MAX */
-    HF_LEVEL_ATOMIC = 6,       /* transactions that any error undoes; statements that demand a number of rows */
-    HF_LEVEL_QUOTAS = 6,       /* limits on the size of topics and tables; the reserve of disk space */
-    HF_LEVEL_VACUUM = 6,       /* VACUUM releases the free pages of tables */
-    HF_LEVEL_RATES = 6,        /* limits on a user's rate of requests and bytes */
-    HF_LEVEL_RESTORES = 6,     /* a restore fences the clients that were connected before it */
-    HF_LEVEL_UNDO = 6,         /* entries record all SQL statements; rows and offsets can be put back */
-    HF_LEVEL_DATABASES = 6,    /* named SQL databases */
-    HF_LEVEL_DEFERRED = 6,     /* SQL transactions that take the writer at their first write */
-    HF_LEVEL_DIALECT = 6,      /* every member supplies the SQL functions that its SQLite lacks */
-    HF_LEVEL_DEFAULTS = 6,     /* all of Kafka's topic settings; cluster settings for new topics and transactions */
-    HF_LEVEL_KAFKA_ADMIN = 6,  /* Kafka's calls that change offsets, credentials, permissions and quotas */
-    HF_LEVEL_ASSIGNORS = 6,    /* groups of the consumer protocol, whose partitions the cluster assigns */
-    HF_LEVEL_SHARDS = 6,       /* the map, the common log, idle nodes and links between shards */
-    HF_LEVEL_MASKED_CRC = 6,   /* entries have masked checksums */
-    HF_LEVEL_BUDGET = 7,       /* a request has a budget of memory for applying it */
-    HF_LEVEL_COLLECTOR = 7,    /* the work of Lua's collector counts as steps */
-    HF_LEVEL_OWNERS = 7,       /* a session records its user; leases are confined to a user's key patterns */
-    HF_LEVEL_NEIGHBOURS = 7,   /* a limit on the connections of a user; nodes exchange who causes their load */
-    HF_LEVEL_INDEXES = 7,      /* an SQL database records what computed its indexes on expressions */
-    HF_LEVEL_TRIGGERS = 7,     /* options of SQL databases; notices of lost triggers; scripts in hf_commands */
-    HF_LEVEL_IMPORTS = 7,      /* a move from Kafka records the topics that it has opened */
-    HF_LEVEL_GAPS = 7,         /* the size of the gap in offsets is a choice; a replaced topic reuses no offset */
-    HF_LEVEL_COMMITS = 7,      /* HF.GROUP COMMIT for a member of a group */
-    HF_LEVEL_ISOLATION = 7,    /* the common log, restore points and maxmemory do not depend on each single shard */
-    HF_LEVEL_MACHINES = 7,     /* spare machines; a node announces that it leaves */
-    HF_LEVEL_UNTAGGED = 7,     /* keys without a tag can share slot 0; shard-rules */
-    HF_LEVEL_RELAY = 7,        /* events, subscribers, scripts and the use of sessions reach other shards */
-    HF_LEVEL_TENANTS = 7,      /* tenants and their realms; more than 10,000 users */
-    HF_LEVEL_PAGES = 7,        /* SQL.PAGES: programs that run SQLite themselves read and commit pages */
-    HF_LEVEL_AUTOMATIC = 7,    /* an upgrade rises to it without a command; later levels need `finalize` */
-    HF_LEVEL_WORK = 8,         /* a request has a budget of work; corrected counts of work, and faster algorithms */
-    HF_LEVEL_SHARES = 8,       /* tenants have shares of expiry and of the disk; offsets count towards their size */
-    HF_LEVEL_MARKS = 8,        /* entries record the forwarded calls of their commands; fences */
-    HF_LEVEL_ONE_PASSWORD = 9, /* `default` has only the passwords in the state; users record their ACL file */
-    HF_LEVEL_PREFIXES = 9,     /* a key pattern reaches tables and topics only if it spells out their prefix */
-    HF_LEVEL_TIER_KEY = 9,     /* the objects of the tier are encrypted with the key of the archive */
-    HF_LEVEL_WHOLE = 9,        /* an error undoes a transaction or script with a write that Redis lacks */
-    HF_LEVEL_REDIS_8 = 9,      /* events, WATCH and the numbers of scripts follow Redis 8 */
-    HF_LEVEL_NUMBERS = 9,      /* SQL refuses an untyped number that it would compare as text; exact REAL words */
-    HF_LEVEL_REBUILDS = 9,     /* the pragmas that migrations use; copies of databases send no commands */
-    HF_LEVEL_HISTORIES = 9,    /* a cluster neither repeats the numbers of another history nor writes into it */
-    HF_LEVEL_NO_WAIVERS = 9,   /* an upgraded cluster has the limits of a new one on memory and work */
-    HF_LEVEL_FLOOR = 8,        /* that of the previous release; lower levels are only replayed */
-    HF_LEVEL_MAX = 9           /* what this release supports */
+    HF_LEVEL_SETTINGS = 2,      /* replicated settings */
+    HF_LEVEL_TRANSACTIONS = 3,  /* EXEC and HF.TXN: commands inside commands */
+    HF_LEVEL_SESSIONS = 3,      /* HF.SESSION and HF.ONCE */
+    HF_LEVEL_LOCKS = 3,         /* locks, leases on keys, and DELIFEQ */
+    HF_LEVEL_SET_IFNE = 4,      /* SET with IFNE */
+    HF_LEVEL_HASHES = 4,        /* hashes, and replies that are pairs */
+    HF_LEVEL_SCRIPTS = 4,       /* scripts and functions, which are run by every node */
+    HF_LEVEL_RIGHTS = 4,        /* users and their permissions */
+    HF_LEVEL_COLLECTIONS = 4,   /* lists, sets, sorted sets */
+    HF_LEVEL_CHUNKS = 4,        /* long strings are stored in chunks */
+    HF_LEVEL_COPY_LIMIT = 4,    /* COPY has a limit on its size */
+    HF_LEVEL_DRAWS = 4,         /* random keys are drawn uniformly, not as the first key after a random position */
+    HF_LEVEL_SIZES = 5,         /* the store keeps the sums of the sizes of keys */
+    HF_LEVEL_REVOCATION = 5,    /* ACL SETUSER revokes the passwords that come from settings */
+    HF_LEVEL_LONG_SCRIPTS = 5,  /* the default budget of a script is several seconds */
+    HF_LEVEL_SUBSCRIBERS = 5,   /* subscriber counts are part of the state */
+    HF_LEVEL_EXPIRY_PACE = 5,   /* an entry deletes expired keys in proportion to its work */
+    HF_LEVEL_CORRECTIONS = 5,   /* results of commands and scripts that differed from those of Redis */
+    HF_LEVEL_CHECKSUMS = 5,     /* the state database is rewritten with page checksums */
+    HF_LEVEL_TOPICS = 5,        /* topics, consumer groups, producers and their transactions */
+    HF_LEVEL_MOVING = 5,        /* following a Redis server; the dump formats and ACL rules of Valkey */
+    HF_LEVEL_EVICTION = 5,      /* maxmemory and its policies */
+    HF_LEVEL_SQL = 5,           /* the pages of SQL tables */
+    HF_LEVEL_DELIVERIES = 6,    /* XCLAIM, XAUTOCLAIM and XREADGROUP of several streams stop at HF_REPLY_BYTES_MAX */
+    HF_LEVEL_ATOMIC = 6,        /* transactions that any error undoes; statements that demand a number of rows */
+    HF_LEVEL_QUOTAS = 6,        /* limits on the size of topics and tables; the reserve of disk space */
+    HF_LEVEL_RATES = 6,         /* limits on a user's rate of requests and bytes */
+    HF_LEVEL_RESTORES = 6,      /* a restore fences the clients that were connected before it */
+    HF_LEVEL_DATABASES = 6,     /* named SQL databases */
+    HF_LEVEL_DEFAULTS = 6,      /* all of Kafka's topic settings; cluster settings for new topics and transactions */
+    HF_LEVEL_KAFKA_ADMIN = 6,   /* Kafka's calls that change offsets, credentials, permissions and quotas */
+    HF_LEVEL_ASSIGNORS = 6,     /* groups of the consumer protocol, whose partitions the cluster assigns */
+    HF_LEVEL_SHARDS = 6,        /* the map, the common log, idle nodes and links between shards */
+    HF_LEVEL_BUDGET = 7,        /* a request has a budget of memory for applying it */
+    HF_LEVEL_COLLECTOR = 7,     /* the work of Lua's collector counts as steps */
+    HF_LEVEL_OWNERS = 7,        /* a session records its user; leases are confined to a user's key patterns */
+    HF_LEVEL_NEIGHBOURS = 7,    /* a limit on the connections of a user; nodes exchange who causes their load */
+    HF_LEVEL_INDEXES = 7,       /* an SQL database records what computed its indexes on expressions */
+    HF_LEVEL_TRIGGERS = 7,      /* options of SQL databases; notices of lost triggers; scripts in hf_commands */
+    HF_LEVEL_IMPORTS = 7,       /* a move from Kafka records the topics that it has opened */
+    HF_LEVEL_GAPS = 7,          /* the size of the gap in offsets is a choice; a replaced topic reuses no offset */
+    HF_LEVEL_COMMITS = 7,       /* HF.GROUP COMMIT for a member of a group */
+    HF_LEVEL_ISOLATION = 7,     /* the common log, restore points and maxmemory do not depend on each single shard */
+    HF_LEVEL_MACHINES = 7,      /* spare machines; a node announces that it leaves */
+    HF_LEVEL_UNTAGGED = 7,      /* keys without a tag can share slot 0; shard-rules */
+    HF_LEVEL_RELAY = 7,         /* events, subscribers, scripts and the use of sessions reach other shards */
+    HF_LEVEL_TENANTS = 7,       /* tenants and their realms; more than 10,000 users */
+    HF_LEVEL_PAGES = 7,         /* SQL.PAGES: programs that run SQLite themselves read and commit pages */
+    HF_LEVEL_EXPIRING_RUNS = 7, /* runs contain keys that expire (R761) */
+    HF_LEVEL_AUTOMATIC = 7,     /* release 0.6.0 raises an upgraded cluster to it, and holds it there */
+    HF_LEVEL_WORK = 8,          /* a request has a budget of work; corrected counts of work, and faster algorithms */
+    HF_LEVEL_SHARES = 8,        /* tenants have shares of expiry and of the disk; offsets count towards their size */
+    HF_LEVEL_ONE_PASSWORD = 9,  /* `default` has only the passwords in the state; users record their ACL file */
+    HF_LEVEL_PREFIXES = 9,      /* a key pattern reaches tables and topics only if it spells out their prefix */
+    HF_LEVEL_TIER_KEY = 9,      /* the objects of the tier are encrypted with the key of the archive */
+    HF_LEVEL_WHOLE = 9,         /* an error undoes a transaction or script with a write that Redis lacks */
+    HF_LEVEL_REDIS_8 = 9,       /* events, WATCH and the numbers of scripts follow Redis 8 */
+    HF_LEVEL_NUMBERS = 9,       /* SQL refuses an untyped number that it would compare as text; exact REAL words */
+    HF_LEVEL_REBUILDS = 9,      /* the pragmas that migrations use; copies of databases send no commands */
+    HF_LEVEL_HISTORIES = 9,     /* a cluster neither repeats the numbers of another history nor writes into it */
+    HF_LEVEL_NO_WAIVERS = 9,    /* an upgraded cluster has the limits of a new one on memory and work */
+    HF_LEVEL_FLOOR = 8,         /* that of the previous release; lower levels are only replayed */
+    HF_LEVEL_MAX = 9            /* what this release supports */
 };
 
 /* Membership requests, which come from operators' commands and joining nodes and are forwarded between nodes. The

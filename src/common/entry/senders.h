@@ -1,4 +1,4 @@
-/* senders.h: the users who sent the commands of an entry, for `holdfast log` (HF_LEVEL_ARCHIVE). Applying ignores them.
+/* senders.h: the users who sent the commands of an entry, for `holdfast log` . Applying ignores them.
  *
  * They are stored as runs: u16 position of the first command, u8 length, and the user's name. A run lasts until the
  * next one. An empty name, like the commands before the first run, stands for the user `default` or a node, provided

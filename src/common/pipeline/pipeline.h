@@ -42,7 +42,7 @@ enum hf_sql_transaction {
     HF_SQL_ABORTED,    /* rolled back by the server: statements fail until ROLLBACK, and COMMIT fails */
 };
 
-/* PRAGMA recursive_triggers. Nodes set it only from HF_LEVEL_TRIGGERS on. */
+/* PRAGMA recursive_triggers. */
 enum hf_sql_recursion { HF_SQL_RECURSION_DEFAULT, HF_SQL_RECURSION_OFF, HF_SQL_RECURSION_ON };
 
 /* A zeroed one is a new stream. */
@@ -103,7 +103,7 @@ bool hf_condition_holds(struct hf_slice condition, const uint8_t *statuses, bool
 enum {
     HF_PIPELINE_CLOSE = 1,     /* the stream ends after the steps: an open transaction is rolled back */
     HF_PIPELINE_READ_ONLY = 2, /* a statement that would write fails with SQLITE_READONLY */
-    HF_PIPELINE_RESUMES = 4,   /* it has `reads` and `file`. Only nodes set this, from HF_LEVEL_DEFERRED on */
+    HF_PIPELINE_RESUMES = 4,   /* it has `reads` and `file`. Only nodes set this */
     HF_PIPELINE_UNTYPED = 8,   /* its texts are words, which may be meant as numbers. It never leaves a node */
 };
 

@@ -3,7 +3,7 @@
  *
  *   u32 0, bytes (u8 enum hf_schema_event, bytes table, bytes trigger)*
  *
- * The encoding is permanent, and needs HF_LEVEL_TRIGGERS. A view counts as a table. Thread-safe. */
+ * The encoding is permanent. A view counts as a table. Thread-safe. */
 #ifndef HF_PIPELINE_SCHEMA_EVENTS_H
 #define HF_PIPELINE_SCHEMA_EVENTS_H
 

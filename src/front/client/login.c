@@ -319,7 +319,7 @@ static bool depends_on_news(struct hf_login *l, const struct hf_command *command
         return is_login(command, args);
     if (!l->client->authenticated)
         return false;
-    if (hf_rights_needs_level(l->clients->config.rights, command, args) || hf_tenants_is_use(command))
+    if (hf_tenants_is_use(command))
         return true;
     if (l->user->may_all)
         return false;
@@ -456,11 +456,6 @@ bool hf_login_may_run(struct hf_login *l, const struct hf_command *command, cons
     struct hf_acl_refusal refusal;
     const char *denial;
 
-    if (l->user != NULL && hf_rights_needs_level(l->clients->config.rights, command, args) &&
-        hf_rights_allow(l->user, command, args, NULL)) {
-        hf_reply_error(reply, HF_ERR_REVOCATION_LEVEL);
-        return false;
-    }
     if (l->client->realm != 0 && is_long_inquiry(command, args)) {
         hf_reply_errorf(reply, "ERR in a tenant, '%s' can have %u words and %u bytes", command->name, INQUIRY_WORDS_MAX,
                         INQUIRY_BYTES_MAX);

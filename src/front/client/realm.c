@@ -67,8 +67,6 @@ const char *hf_login_use(struct hf_login *l, struct hf_slice name, uint64_t real
         realm = t->realm;
     if (realm == 0 || !hf_tenant_is_name(name))
         return "ERR no such tenant";
-    if (l->clients->node->status(l->clients->node->data)->level < HF_LEVEL_TENANTS)
-        return "ERR no such tenant: some nodes run a release without tenants";
     if (hf_realm_slot(realm) != hf_hash_slot(name) ||
         (hf_tenants_of_realm(rights, realm) != NULL && hf_tenants_of_realm(rights, realm) != t))
         return "ERR the realm does not belong to this tenant";

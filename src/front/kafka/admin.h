@@ -97,8 +97,6 @@ void admin_read_settings(struct hf_kafka_call *call, struct admin_target *result
 void admin_check_broker(struct hf_kafka_call *call, const struct admin_target *wanted, struct admin_target *result);
 /* Adds the read-only settings to the result. */
 void admin_describe_broker(struct hf_kafka_call *call, struct admin_target *result);
-/* The same for a cluster that cannot list its settings, because its feature level is below HF_LEVEL_DEFAULTS. */
-void admin_describe_earlier_broker(struct hf_kafka_call *call, struct admin_target *result);
 
 /* admin_group.c: the `check` and the `put` of IncrementalAlterConfigs and AlterConfigs for the resource type GROUP. */
 void admin_check_group(struct hf_kafka_call *call, const struct admin_target *wanted, struct admin_target *result);

@@ -43,36 +43,3 @@ void admin_describe_broker(struct hf_kafka_call *call, struct admin_target *resu
     for (uint32_t i = 0; i < result->settings.n; i++)
         result->settings.at[i] = i < n ? listed[i] : facts[i - n];
 }
-
-struct lookup {
-    struct hf_kafka_call *call;
-    struct hf_slice value;
-};
-
-static void take_value(void *arg, const char *name, const char *value)
-{
-    struct lookup *l = arg;
-
-    (void)name;
-    l->value = hf_kafka_copy(l->call, hf_slice_str(value));
-}
-
-static struct admin_setting local_fact(struct hf_kafka_call *call, enum hf_default_id id, enum hf_setting_type type)
-{
-    const struct hf_local_ops *node = call->session->node;
-    const char *name = hf_defaults[id].aliases[0].name;
-    struct lookup l = {.call = call};
-
-    node->config_get(node->data, hf_slice_str(name), take_value, &l);
-    return fact(name, type, l.value);
-}
-
-void admin_describe_earlier_broker(struct hf_kafka_call *call, struct admin_target *result)
-{
-    if (result->name.len == 0)
-        return;
-    HF_KAFKA_MAKE_LIST(call, result->settings, 2);
-    result->settings.at[0] = local_fact(call, HF_DEFAULT_AUTO_CREATE, HF_SETTING_BOOLEAN);
-    result->settings.at[1] = local_fact(call, HF_DEFAULT_PARTITIONS, HF_SETTING_INT);
-    admin_describe_broker(call, result);
-}

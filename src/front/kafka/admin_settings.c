@@ -79,7 +79,6 @@ static void read_described(struct hf_kafka_call *call, const struct admin_target
     keep_wanted(call, wanted, result);
 }
 
-/* The plans that need a higher feature level come last. Brokers can be described even if their command fails. */
 static const struct admin_plan describe_groups = {"_group-settings",      "hf.group|describe",
                                                   .only_reads = true,     .put = admin_put_name,
                                                   .read = read_described, .resource = ADMIN_GROUP};
@@ -93,31 +92,6 @@ static const struct admin_plan describe_topics = {
 static void start_describe(struct hf_kafka_call *call)
 {
     admin_start(call, &describe_topics);
-}
-
-/* Whether the plan for brokers or groups has failed because some member has an earlier release. */
-static bool lacks_command(const struct hf_kafka_call *call)
-{
-    const struct admin_plan *plan = call->data;
-
-    return plan != NULL && plan->resource != ADMIN_TOPIC &&
-           (call->req.outcome == HF_OUTCOME_NEEDS_LEVEL || call->req.outcome == HF_OUTCOME_UNSUPPORTED);
-}
-
-static void fail_describe(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
-{
-    const struct admin_message *request = call->request, *response = call->response;
-
-    for (uint32_t i = 0; lacks_command(call) && i < response->targets.n; i++) {
-        struct admin_target *result = &response->targets.at[i];
-
-        if (result->is_open && result->resource == ADMIN_BROKER) {
-            admin_describe_earlier_broker(call, result);
-            keep_wanted(call, &request->targets.at[i], result);
-            result->is_open = false;
-        }
-    }
-    admin_fail(call, lacks_command(call) ? (int16_t)HF_KAFKA_INVALID_REQUEST : error, message);
 }
 
 /* ---- IncrementalAlterConfigs and AlterConfigs ----------------------------------------------------- */
@@ -239,18 +213,12 @@ static void start_replace(struct hf_kafka_call *call)
     admin_start(call, &replace_topics);
 }
 
-/* Clients would repeat the request after the usual error. */
-static void fail_alter(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
-{
-    admin_fail(call, lacks_command(call) ? (int16_t)HF_KAFKA_INVALID_REQUEST : error, message);
-}
-
 const struct hf_kafka_api hf_kafka_admin_settings_apis[] = {
     {"DescribeConfigs", 32, 0, 4, 4, &describe_request_schema, &describe_response_schema,
-     HF_KAFKA_REPEATABLE | HF_KAFKA_TENANT, HF_KAFKA_ERRORS_OF_ADMIN, start_describe, fail_describe},
+     HF_KAFKA_REPEATABLE | HF_KAFKA_TENANT, HF_KAFKA_ERRORS_OF_ADMIN, start_describe, admin_fail},
     {"AlterConfigs", 33, 0, 2, 2, &replace_request_schema, &alter_response_schema, HF_KAFKA_TENANT,
-     HF_KAFKA_ERRORS_OF_ADMIN, start_replace, fail_alter},
+     HF_KAFKA_ERRORS_OF_ADMIN, start_replace, admin_fail},
     {"IncrementalAlterConfigs", 44, 0, 1, 1, &alter_request_schema, &alter_response_schema, HF_KAFKA_TENANT,
-     HF_KAFKA_ERRORS_OF_ADMIN, start_alter, fail_alter},
+     HF_KAFKA_ERRORS_OF_ADMIN, start_alter, admin_fail},
     {0},
 };

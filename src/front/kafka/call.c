@@ -115,7 +115,6 @@ static int16_t error_for(const struct hf_kafka_api *api, enum hf_outcome outcome
     case HF_OUTCOME_NO_LEADER:
     case HF_OUTCOME_OVERLOADED:
     case HF_OUTCOME_NEEDS_LEVEL:
-    case HF_OUTCOME_UNSUPPORTED:
         break;
     }
     return api->errors.not_done;
@@ -151,9 +150,6 @@ static void fail_for(struct hf_kafka_flight *f, enum hf_outcome outcome, struct 
     if (outcome == HF_OUTCOME_REPLIED &&
         (hf_has_prefix_str(message, HF_ERR_BUDGET) || hf_has_prefix_str(message, HF_ERR_STEPS)))
         outcome = HF_OUTCOME_TOO_LARGE;
-    if (outcome == HF_OUTCOME_NEEDS_LEVEL && hf_kafka_may_warn(f->conn->kafka))
-        HF_LOG_WARN("kafka", "request refused: topics need a higher feature level", "client=%" PRIu64 " addr=%s",
-                    call->session->client.id, call->session->client.addr);
     fail(f, call->api != NULL ? error_for(call->api, outcome) : 0, message);
 }
 

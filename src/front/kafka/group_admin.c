@@ -342,16 +342,10 @@ static void submit_consumers(struct hf_kafka_call *call)
     submit_groups(call, "_group-consumers", HF_KAFKA_DESCRIBE, finish_consumers);
 }
 
-/* Below the command's level, all groups are classic. Clients make this call first and send DescribeGroups after
- * GROUP_ID_NOT_FOUND, so it must not wait for the level. */
 static void start_consumers(struct hf_kafka_call *call)
 {
-    const struct hf_local_ops *node = call->session->node;
-
     if (hf_kafka_cluster(call)->home->leader < 0)
         hf_kafka_fail(call, HF_KAFKA_COORDINATOR_NOT_AVAILABLE, "");
-    else if (node->status(node->data)->level < hf_command_internal(hf_slice_str("_group-consumers"))->level)
-        hf_kafka_fail(call, HF_KAFKA_GROUP_ID_NOT_FOUND, "");
     else
         hf_kafka_refresh_rights(call, submit_consumers);
 }

@@ -341,15 +341,6 @@ static void on_member_checked(struct hf_kafka_call *call)
     fetch_next(call);
 }
 
-/* Below the command's level, no group has members with epochs. */
-static bool names_member(const struct hf_kafka_call *call, const struct group *group)
-{
-    const struct hf_local_ops *node = call->session->node;
-
-    return group->member.len != 0 && group->epoch >= 0 &&
-           node->status(node->data)->level >= hf_command_internal(hf_slice_str("_group-reader"))->level;
-}
-
 static void fetch_next(struct hf_kafka_call *call)
 {
     const struct fetch *response = call->response;
@@ -361,7 +352,7 @@ static void fetch_next(struct hf_kafka_call *call)
             fail_group(call, HF_KAFKA_GROUP_AUTHORIZATION_FAILED);
             continue;
         }
-        if (names_member(call, group)) {
+        if (group->member.len != 0 && group->epoch >= 0) {
             hf_kafka_word_str(call, "_group-reader");
             hf_kafka_word(call, group->name);
             hf_kafka_word(call, group->member);

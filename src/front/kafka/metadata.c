@@ -321,8 +321,7 @@ static void start_metadata(struct hf_kafka_call *call)
     hf_kafka_submit(call, wants_all(call) ? on_listed : on_found);
 }
 
-/* A request for all topics has no place for an error, and an empty list would end subscriptions by pattern. Below the
- * feature level of topics that list is true. */
+/* A request for all topics has no place for an error, and an empty list would end subscriptions by pattern. */
 static void fail_metadata(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
 {
     struct response *response = call->response;
@@ -330,7 +329,7 @@ static void fail_metadata(struct hf_kafka_call *call, int16_t error, struct hf_s
     (void)message;
     if (response->topics.n == 0)
         list_wanted(call);
-    if (wants_all(call) && call->req.outcome != HF_OUTCOME_NEEDS_LEVEL && call->req.outcome != HF_OUTCOME_UNSUPPORTED)
+    if (wants_all(call))
         call->is_silent = call->closes = true;
     for (uint32_t i = 0; i < response->topics.n; i++)
         if (response->topics.at[i].is_pending)

@@ -39,13 +39,10 @@ HF_KAFKA_SCHEMA(response_schema, struct message,
                 HF_KAFKA_FIELD(struct message, throttle_ms, HF_V_ALL),
                 HF_KAFKA_ARRAY(struct message, topics, HF_V_ALL, topic_result_schema));
 
-/* Below the feature level, clients report the call as unsupported, as they do for a node that is not upgraded. */
 static void fail(struct hf_kafka_call *call, int16_t error, struct hf_slice message)
 {
-    bool is_early = call->req.outcome == HF_OUTCOME_NEEDS_LEVEL || call->req.outcome == HF_OUTCOME_UNSUPPORTED;
-
     (void)message;
-    ((struct message *)call->response)->error = (int16_t)(is_early ? HF_KAFKA_UNSUPPORTED_VERSION : error);
+    ((struct message *)call->response)->error = error;
 }
 
 static void finish(struct hf_kafka_call *call)

@@ -70,8 +70,7 @@ static void submit(struct order *o, const char *command, uint32_t n_words, void 
     hf_route_submit(o->maker->route, &o->req);
 }
 
-/* Returns false after it has repeated the command, which is idempotent, or ended the order. Below the feature level of
- * topics nothing can be stored, and ACL SETUSER works as it did. */
+/* Returns false after it has repeated the command, which is idempotent, or ended the order. */
 static bool has_succeeded(struct order *o)
 {
     struct hf_dispatch_req *req = &o->req;
@@ -81,7 +80,7 @@ static bool has_succeeded(struct order *o)
     if (req->outcome == HF_OUTCOME_UNKNOWN && ++o->n_attempts < ATTEMPTS_MAX)
         submit(o, req->command->name, req->args.n, req->cb);
     else
-        finish(o, req->outcome == HF_OUTCOME_NEEDS_LEVEL || req->outcome == HF_OUTCOME_UNSUPPORTED);
+        finish(o, false);
     return false;
 }
 

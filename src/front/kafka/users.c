@@ -35,7 +35,6 @@ static void on_listed(struct hf_kafka_call *call)
     hf_kafka_work(call, list->work, list->next);
 }
 
-/* ACL LIST exists in every release that has users, so an older leader can answer it. */
 static void list_users(struct hf_kafka_call *call)
 {
     if (!hf_kafka_may_run(call, "acl|list")) {
@@ -281,10 +280,6 @@ void users_fail(struct hf_kafka_call *call, int16_t error, struct hf_slice messa
 
     if (error != HF_KAFKA_CLUSTER_AUTHORIZATION_FAILED)
         audit_all(call, call->req.outcome == HF_OUTCOME_UNKNOWN ? "UNKNOWN" : "ERR");
-    if (call->req.outcome == HF_OUTCOME_NEEDS_LEVEL || call->req.outcome == HF_OUTCOME_UNSUPPORTED) {
-        error = HF_KAFKA_UNSUPPORTED_VERSION;
-        message = hf_slice_str("This call needs feature level 6: upgrade all members. Nothing was changed.");
-    }
     for (uint32_t i = 0; i < edits->n; i++) {
         edits->at[i].error = error;
         edits->at[i].message = message;

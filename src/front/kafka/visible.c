@@ -31,8 +31,6 @@ bool hf_kafka_await_visible(struct hf_kafka_call *call, enum hf_names_kind kind,
 
     if (call->session->client.realm != 0 || !is_confined(call, kind) || hf_kafka_shard_with_leader(call) != own)
         return false;
-    if (kind == HF_NAMES_GROUPS && hf_state_level(hf_broker_parts(call->session->broker)->state) < HF_LEVEL_TENANTS)
-        return false; /* the command may reach a node of release 0.4.0 */
     hf_kafka_word_str(call, "_metadata");
     hf_kafka_word_str(call, "NAMES");
     hf_kafka_choose_shard(call, own);

@@ -46,10 +46,6 @@ static void local_select(struct hf_local_ctx *cx, const struct hf_args *args, st
         hf_reply_error(out, HF_ERR_NOT_INTEGER);
     } else if (db < 0 || db >= HF_DATABASES_MAX) {
         hf_reply_error(out, HF_ERR_DATABASE);
-    } else if (db != 0 && cx->ops->status(cx->ops->data)->level < HF_LEVEL_COLLECTIONS) {
-        hf_reply_error(out, cx->ops->status(cx->ops->data)->unready & HF_UNREADY_BEHIND ? HF_ERR_LOADING
-                                                                                        : HF_ERR_DATABASE
-                                ": some nodes run a release that has only database 0");
     } else {
         cx->client->database = (uint8_t)db;
         hf_reply_ok(out);

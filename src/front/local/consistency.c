@@ -8,10 +8,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define ERR_UNKNOWN                                                                                                    \
-    "ERR the token is not known: some nodes ran an older release when this connection received its last replies; run " \
-    "a linearizable read after all are upgraded"
-
 static void local_consistency(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
     struct hf_client *client = cx->client;
@@ -64,10 +60,7 @@ static void local_token(struct hf_local_ctx *cx, const struct hf_args *args, str
     int is_on;
 
     if (args->n == 1) {
-        if (cx->client->is_token_unknown)
-            hf_reply_error(out, ERR_UNKNOWN);
-        else
-            hf_reply_int(out, (int64_t)cx->client->token);
+        hf_reply_int(out, (int64_t)cx->client->token);
         return;
     }
     is_on = args->n == 2 ? hf_arg_switch(args, 1, "ON", "OFF") : -1;

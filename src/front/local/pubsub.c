@@ -224,10 +224,7 @@ static void pubsub(struct source from, const struct hf_args *args, struct hf_rep
 
 static void read_pubsub(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    if (hf_store_level(cx->store) < HF_LEVEL_SUBSCRIBERS) /* with HF.READ */
-        hf_reply_errorf(out, "ERR 'pubsub' needs feature level %u here", HF_LEVEL_SUBSCRIBERS);
-    else
-        pubsub((struct source){.read = cx}, args, out);
+    pubsub((struct source){.read = cx}, args, out);
 }
 
 static void local_pubsub(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)

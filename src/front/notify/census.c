@@ -1,5 +1,5 @@
-/* census.c: nodes send each other their subscriber counts directly, outside the log. PUBLISH and PUBSUB use these
- * estimates when the state cannot answer: below HF_LEVEL_SUBSCRIBERS, and PUBSUB also while there is no leader.
+/* census.c: nodes send each other their subscriber counts directly, outside the log. PUBSUB uses these
+ * estimates when the state cannot answer: while it has no level yet, and while there is no leader.
  * Changes are sent after a few milliseconds; a node that has reconnected receives all counts. */
 #include "notify/internal.h"
 

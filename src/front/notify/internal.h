@@ -99,7 +99,7 @@ struct hf_notify_history {
 };
 
 struct hf_notify_reports {
-    bool is_on; /* the cluster has HF_LEVEL_SUBSCRIBERS */
+    bool is_on; /* the state has reached the floor of the levels */
     struct hf_prng prng;
     struct hf_task task;
     struct hf_timer timer;
@@ -122,7 +122,7 @@ enum hf_notify_need {
 struct hf_notify_shards {
     bool is_sharded, is_splitting;
     uint32_t own;        /* the shard of this node */
-    uint32_t n_relaying; /* the number of shards if is_sharded and all have HF_LEVEL_RELAY, or else 0 */
+    uint32_t n_relaying; /* the number of shards if is_sharded, or else 0 */
     enum hf_untagged untagged;
     struct hf_slots owned, served; /* by this node's shard: with and without the slots that wait for a split */
 };
@@ -231,11 +231,6 @@ static inline const struct hf_node_status *hf_notify_status(const struct hf_noti
 static inline bool hf_notify_covers(const struct hf_notify *nt, struct hf_slice key)
 {
     return !nt->shards.is_sharded || hf_slots_have(&nt->shards.owned, hf_key_slot(key, nt->shards.untagged));
-}
-
-static inline bool hf_notify_lacks_relay(const struct hf_notify *nt)
-{
-    return nt->shards.is_sharded && nt->shards.n_relaying == 0;
 }
 
 static inline bool hf_notify_is_ordinary(const struct hf_notify_conn *c)

@@ -116,8 +116,6 @@ bool hf_notify_is_confirmed(const struct hf_notify *nt, uint64_t change);
 void hf_notify_reports_flush(struct hf_notify *nt);
 /* Returns the row to execute: `command`, or the LOCAL variant of PUBSUB if the state cannot answer it. */
 const struct hf_command *hf_notify_subscribers_row(struct hf_notify_conn *c, const struct hf_command *command);
-/* Below HF_LEVEL_SUBSCRIBERS, replaces the count in the reply to PUBLISH or SPUBLISH with this node's estimate. */
-void hf_notify_count_receivers(struct hf_notify *nt, const struct hf_args *words, struct hf_reply *reply);
 
 /* ---- HF.WATCH ------------------------------------------------------------------------------------ */
 

@@ -43,7 +43,7 @@ void hf_notify_relayed_update(struct hf_notify *nt)
 
     if (n[HF_NEED_KEYS] != 0 || (n[HF_NEED_ENABLED_EVENTS] != 0 && nt->config.events != 0))
         wants |= HF_FEED_KEYS;
-    hf_mesh_follow(nt->config.mesh, &nt->relayed.follower, nt->is_closing || hf_notify_lacks_relay(nt) ? 0 : wants);
+    hf_mesh_follow(nt->config.mesh, &nt->relayed.follower, nt->is_closing ? 0 : wants);
 }
 
 void hf_notify_relayed_count(struct hf_notify_conn *c, const struct hf_notify_topic *t, bool is_added)

@@ -9,12 +9,13 @@
  * sees the new count. The subscription itself takes effect immediately. If the report cannot be applied soon, the
  * reply is released anyway, because Sentinel clients subscribe precisely when there is no leader.
  *
- * From HF_LEVEL_RELAY on, the node has a session in every shard, so each state has the counts of the whole cluster
+ * The node has a session in every shard, so each state has the counts of the whole cluster
  * (R524). The sessions are independent, and a reply waits only briefly for those of other shards.
  *
  * The root makes the reports of all realms. Only the owner of a realm receives its counts, and delays its replies. */
 #include "notify/internal.h"
 
+#include "entry/level.h"
 #include "local/client.h"
 #include "local/route.h"
 
@@ -85,17 +86,10 @@ static uint64_t bit_of(const struct target *r)
     return UINT64_C(1) << r->shard;
 }
 
-/* The id of a member of this node's shard in reports. */
-static uint64_t reporter_id(const struct hf_notify *nt, const struct hf_node_status *status, uint64_t member)
-{
-    return status->level >= HF_LEVEL_RELAY || nt->reports.n_shards != 0 ? hf_node_number(nt->shards.own, member)
-                                                                        : member;
-}
-
 bool hf_notify_reports_are_on(struct hf_notify *nt)
 {
     nt = nt->root;
-    if (!nt->reports.is_on && hf_notify_status(nt)->level >= HF_LEVEL_SUBSCRIBERS) {
+    if (!nt->reports.is_on && hf_level_is_served(hf_notify_status(nt)->level)) {
         nt->reports.is_on = true;
         schedule(nt);
     }
@@ -460,7 +454,7 @@ static void run(struct hf_notify *nt)
     bool is_on = hf_notify_reports_are_on(nt), goes_on;
     const struct hf_node_status *status = hf_notify_status(nt);
     bool has_leader = hf_near_leader(status) != 0;
-    uint64_t node = reporter_id(nt, status, status->node_id), confirmed;
+    uint64_t node = hf_node_number(nt->shards.own, status->node_id), confirmed;
 
     if (nt->is_closing)
         return;
@@ -519,9 +513,9 @@ void hf_notify_reports_wake(struct hf_notify *nt)
 static bool is_present(const struct hf_notify *nt, const struct hf_node_status *status, uint64_t node)
 {
     for (uint32_t i = 0; i < status->n_peers; i++)
-        if (reporter_id(nt, status, status->peers[i].id) == node)
+        if (hf_node_number(nt->shards.own, status->peers[i].id) == node)
             return hf_member_answers(&status->peers[i]);
-    return status->level >= HF_LEVEL_RELAY && hf_mesh_has_guest(nt->config.mesh, node);
+    return hf_mesh_has_guest(nt->config.mesh, node);
 }
 
 static void count_absences(struct target *r)

@@ -1,6 +1,6 @@
 /* shards.c: notifications in a cluster with several shards. On the cluster port, those that derive from keys
- * cover this node's shard. On the ordinary port they cover all (relayed.c), or are refused below HF_LEVEL_RELAY.
- * HF.WATCH is always refused there, because its indexes belong to one log.
+ * cover this node's shard. On the ordinary port they cover all (relayed.c).
+ * HF.WATCH is refused there, because its indexes belong to one log.
  *
  * A split is a gap for watchers and caches. It takes effect when this node's state has it, so it is ordered with the
  * changes. */
@@ -14,7 +14,6 @@
 
 #define ERR_CLUSTER_PORT(what)                                                                                         \
     "ERR in a cluster with several shards, " what " is available only on the port of cluster-listen"
-#define ERR_NO_RELAY(what) ERR_CLUSTER_PORT(what) " until all nodes are upgraded"
 
 /* A pattern counts if it is evidently meant for such channels, like "__key*__:*". */
 bool hf_notify_is_for_keyspace(struct hf_slice name, bool is_pattern)
@@ -34,20 +33,13 @@ const char *hf_notify_refusal(struct hf_notify_conn *c, const struct hf_command 
         return NULL;
     if (subscribes && hf_command_has_keys(command)) {
         if (!c->client->is_cluster)
-            return hf_notify_lacks_relay(c->nt) ? ERR_NO_RELAY("SSUBSCRIBE") : NULL;
+            return NULL;
         return hf_command_slot(command, args, c->nt->shards.untagged) == HF_SLOT_SEVERAL ? HF_ERR_CROSSSLOT : NULL;
     }
     if (c->client->is_cluster)
         return NULL;
     if (command->special == HF_SPECIAL_LISTEN)
         return ERR_CLUSTER_PORT("HF.WATCH");
-    if (!hf_notify_lacks_relay(c->nt))
-        return NULL;
-    if (strcmp(command->name, "client|tracking") == 0 && hf_arg_is(args, 2, "ON"))
-        return ERR_NO_RELAY("CLIENT TRACKING");
-    for (uint32_t i = 1; subscribes && i < args->n; i++)
-        if (hf_notify_is_for_keyspace(args->at[i], command->channels == HF_CHANNELS_PATTERNS))
-            return ERR_NO_RELAY("a subscription to keyspace events");
     return NULL;
 }
 
@@ -68,19 +60,6 @@ const char *hf_notify_watch_refusal(const struct hf_notify_conn *c, const struct
     return NULL;
 }
 
-static bool needs_whole_feed(const struct hf_notify_conn *c)
-{
-    HF_LIST_EACH (const struct hf_notify_subscription, s, &c->subscriptions, in_conn) {
-        enum hf_subscription kind = s->topic->kind;
-
-        if (kind != HF_SUBSCRIPTION_CHANNEL && kind != HF_SUBSCRIPTION_PATTERN)
-            return true;
-        if (hf_notify_is_for_keyspace(hf_notify_topic_name(s->topic), kind == HF_SUBSCRIPTION_PATTERN))
-            return true;
-    }
-    return (c->client->tracking.flags & HF_TRACKING_ON) != 0;
-}
-
 /* Closing the connection is the only notice that all clients understand. Its subscriptions end first, so that it
  * receives no index from after the split. */
 void hf_notify_disconnect(struct hf_notify_conn *c)
@@ -94,7 +73,7 @@ static bool is_affected(const struct hf_notify_conn *c, bool is_gap)
 {
     if (!hf_notify_is_ordinary(c))
         return is_gap && hf_notify_has_watches(c);
-    return hf_notify_lacks_relay(c->nt) ? needs_whole_feed(c) : hf_notify_has_watches(c);
+    return hf_notify_has_watches(c);
 }
 
 static void close_affected(struct hf_notify *nt, bool is_gap)
@@ -155,10 +134,10 @@ static bool has_lost(const struct hf_slots *before, const struct hf_slots *now)
 void hf_notify_set_shards(struct hf_notify *nt, bool is_sharded, const struct hf_map *map, uint32_t shard)
 {
     struct hf_notify_shards *s = &nt->shards, before = *s;
-    bool is_gap, lacked_relay = hf_notify_lacks_relay(nt);
+    bool is_gap;
 
     s->is_sharded = is_sharded || hf_map_is_sharded(map);
-    s->n_relaying = is_sharded && hf_mesh_can_relay(nt->config.mesh) ? hf_mesh_map(nt->config.mesh)->n_shards : 0;
+    s->n_relaying = is_sharded ? hf_mesh_map(nt->config.mesh)->n_shards : 0;
     if (!is_sharded && s->is_sharded) /* this node's state lacks the cancellation of the first split */
         s->n_relaying = before.n_relaying;
     s->untagged = hf_map_untagged(map);
@@ -177,7 +156,7 @@ void hf_notify_set_shards(struct hf_notify *nt, bool is_sharded, const struct hf
             hf_notify_tracking_change(nt, &gap);
         hf_notify_backlog_restart(&nt->backlog, gap.index);
     }
-    if (is_gap || (s->is_sharded && !before.is_sharded) || (hf_notify_lacks_relay(nt) && !lacked_relay))
+    if (is_gap || (s->is_sharded && !before.is_sharded))
         close_affected(nt, is_gap);
     if (has_lost(&before.owned, &s->owned))
         HF_LIST_EACH (struct hf_notify_conn, c, &nt->conns, in_conns)

@@ -240,26 +240,6 @@ uint64_t hf_notify_subscribers(struct hf_notify *nt, bool is_own, enum hf_subscr
     return !t ? 0 : is_own ? t->n_counted : count_all(t);
 }
 
-static uint64_t count_receivers(struct hf_notify *nt, struct hf_slice channel, bool is_shard)
-{
-    uint64_t n = hf_notify_subscribers(nt, false, is_shard ? HF_SUBSCRIPTION_SHARD : HF_SUBSCRIPTION_CHANNEL, channel);
-
-    if (is_shard)
-        return n;
-    HF_LIST_EACH (const struct hf_notify_topic, t, &nt->topics.patterns, in_patterns)
-        if (hf_glob_match(hf_notify_topic_name(t), channel, false))
-            n += count_all(t);
-    return n;
-}
-
-void hf_notify_count_receivers(struct hf_notify *nt, const struct hf_args *words, struct hf_reply *reply)
-{
-    if (hf_reply_first_tag(hf_buf_slice(&reply->buf)) != HF_REPLY_INT || hf_notify_reports_are_on(nt))
-        return;
-    reply->buf.len = 0;
-    hf_reply_int(reply, (int64_t)count_receivers(nt, words->at[1], hf_slice_is(words->at[0], "spublish")));
-}
-
 struct listing {
     bool is_own;
     enum hf_subscription kind;
@@ -289,13 +269,13 @@ void hf_notify_channels_visit(struct hf_notify *nt, bool is_own, enum hf_subscri
 #define MATCHED_BYTE_NS   16u
 #define MATCHING_BURST_NS UINT64_C(2000000000)
 
-enum audience { FOR_ALL, FOR_ALL_BUT_SENTINELS, FOR_CLUSTER_PORT, FOR_ORDINARY_PORT };
+enum audience { FOR_ALL, FOR_ALL_BUT_SENTINELS, FOR_ORDINARY_PORT };
 
 static bool is_among(const struct hf_notify_conn *c, enum audience audience)
 {
     if (c->client->is_sentinel)
         return audience == FOR_ALL;
-    return audience != (c->client->is_cluster ? FOR_ORDINARY_PORT : FOR_CLUSTER_PORT);
+    return audience != FOR_ORDINARY_PORT || !c->client->is_cluster;
 }
 
 static enum audience audience_of_feed(const struct hf_notify *nt)
@@ -383,7 +363,7 @@ void hf_notify_visit_sentinels(struct hf_notify *root, hf_notify_sentinel_cb *cb
 
 void hf_notify_deliver_event(struct hf_notify *nt, struct hf_slice channel, struct hf_slice message)
 {
-    deliver(nt, channel, message, false, hf_notify_lacks_relay(nt) ? FOR_CLUSTER_PORT : audience_of_feed(nt));
+    deliver(nt, channel, message, false, audience_of_feed(nt));
 }
 
 void hf_notify_topics_open(struct hf_notify *nt)

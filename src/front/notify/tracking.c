@@ -366,7 +366,7 @@ static size_t memory_of(const struct hf_notify_reading *r)
     return r ? r->keys.cap + r->declared.cap : 0;
 }
 
-/* Below feature level 5 it is not known what a script reads, and all its declared keys count. */
+/* Without has_reads it is not known what a script reads, and all its declared keys count. */
 size_t hf_notify_tracking_note(struct hf_notify_conn *c, struct hf_notify_reading **reading, bool has_reads,
                                const struct hf_command *command, const struct hf_args *words)
 {

@@ -41,9 +41,9 @@ struct hf_notify_tracker {
     struct hf_notify_tracker *redirect; /* receives its invalidations; NULL = it receives them itself */
     struct hf_notify_prefix **prefixes; /* BCAST; sorted by name */
     uint32_t n_prefixes;
-    bool knows_broken; /* it has received tracking-redir-broken since its last read */
-    bool has_missed;   /* an invalidation could not be sent, so the next one must cover all keys */
-    uint64_t origin;   /* identifies its writes in the log; 0 while tracking is off, and below feature level 4 */
+    bool knows_broken;                      /* it has received tracking-redir-broken since its last read */
+    bool has_missed;                        /* an invalidation could not be sent, so the next one must cover all keys */
+    uint64_t origin;                        /* identifies its writes in the log; 0 while tracking is off */
     uint64_t written_index, answered_index; /* of its latest change in the feed, and of its latest reply */
     bool has_written_foreign; /* another shard has relayed its change since the last reply of such a write */
     struct hf_buf deferred;   /* pushes, each as hf_buf_put_slice writes it */

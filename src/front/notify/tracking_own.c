@@ -22,7 +22,7 @@ void hf_notify_own_open(struct hf_notify_tracker *t)
 {
     struct hf_notify *nt = t->conn->nt;
 
-    if (t->origin != 0 || hf_notify_status(nt)->level < hf_command_internal(hf_slice_str(HF_COMMAND_IN))->level)
+    if (t->origin != 0)
         return;
     do
         t->origin = 1 + hf_prng_below(&nt->tracking.prng, ORIGINS);

@@ -102,15 +102,8 @@ static const struct hf_resp_limits *limits_of(const struct hf_net_conn *c)
 {
     const struct hf_resp_limits *limits = &c->net->config.limits;
 
-    if (!hf_login_is_needed(&c->login)) {
-        if (!c->net->leader.may_be_old || !c->net->config.is_bulk_default)
-            return limits;
-        /* An old leader closes the link, with the commands of all clients, when it gets a word above its own default.
-         */
-        c->net->lowered_limits = *limits;
-        c->net->lowered_limits.bulk_bytes_max = hf_min_u64(limits->bulk_bytes_max, HF_NET_OLD_BULK_BYTES);
-        return &c->net->lowered_limits;
-    }
+    if (!hf_login_is_needed(&c->login))
+        return limits;
     c->net->lowered_limits =
         (struct hf_resp_limits){.bulk_bytes_max = hf_min_u64(limits->bulk_bytes_max, HF_NET_STRANGER_WORD_BYTES),
                                 .query_bytes_max = limits->query_bytes_max,
@@ -266,10 +259,8 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
     enum hf_outcome outcome = HF_OUTCOME_REPLIED;
     const char *refusal;
 
-    if (command->flags & HF_CMD_FRAMING) {
+    if (command->flags & HF_CMD_FRAMING)
         c->client.token = c->route != NULL ? hf_route_token(c->route) : 0;
-        c->client.is_token_unknown = c->route != NULL && !hf_route_is_token_known(c->route);
-    }
     hf_net_conn_update_totals(c);
     refusal = hf_notify_refusal(&c->notify, command, args); /* it may have been queued before the first split */
     if (refusal != NULL)
@@ -618,7 +609,7 @@ static bool run_command(struct hf_net_conn *c, const struct hf_command *command,
         hf_net_multi_refused(c, command, &reply);
         answer(c, &reply);
     } else if (command->op == HF_OP_PUBLISH && hf_is_sentinel_channel(args->at[1])) {
-        /* Here too, because apply cannot refuse it below HF_LEVEL_SUBSCRIBERS. */
+        /* Here too, so that a transaction with it is discarded. */
         hf_counter_add(hf_net_command_stats(net, command)->rejected, 1);
         hf_reply_error(&reply, HF_ERR_SENTINEL_CHANNEL);
         hf_net_multi_refused(c, command, &reply);
@@ -754,12 +745,11 @@ static bool take_record(struct hf_net_conn *c, uint64_t *n_commands)
 
 static bool exceeds_tenant(const struct hf_net_conn *c, const struct hf_command *row, size_t bytes)
 {
-    const struct hf_local_ops *node = c->net->clients->node;
     uint64_t max = c->client.tenant != NULL ? c->client.tenant->limits.max_bytes : 0;
 
     return max != 0 && bytes > EXCESS_COMMAND_BYTES + 2 * hf_min_u64(max, bytes) && row != NULL &&
            (row->flags & (HF_CMD_DENYOOM | HF_CMD_WRAPS | HF_CMD_SQL)) == HF_CMD_DENYOOM &&
-           row->doc.group != HF_GROUP_SCRIPTING && node->status(node->data)->level >= HF_LEVEL_SHARES;
+           row->doc.group != HF_GROUP_SCRIPTING;
 }
 
 /* Decides about the large command in which the codec has paused. Returns false if it has to wait. */

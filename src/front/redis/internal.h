@@ -54,8 +54,6 @@
 /* A client is closed if it pauses this long inside a command that was refused for its size, or if a refused line
  * continues for this long, because it is evidently not sending a command. */
 #define HF_NET_SKIP_MS 5000u
-/* The default of proto-max-bulk-len up to release 0.2.0. */
-#define HF_NET_OLD_BULK_BYTES (64u << 20)
 /* Clients that speak another protocol are logged at most once in this interval. */
 #define HF_NET_FOREIGN_LOG_MS 60000u
 
@@ -231,7 +229,6 @@ struct hf_net {
         uint64_t lost_ms;     /* when this node lost its leader; 0 = it has one */
         uint64_t isolated_ms; /* likewise, but 0 while the node serves only other shards */
         uint32_t n_closed;    /* connections closed for that reason and not logged yet */
-        bool may_be_old;      /* a member runs a release below feature level 5 */
         struct hf_timer timer;
     } leader;
     struct hf_gauge *commands_per_second;

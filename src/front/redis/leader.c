@@ -199,23 +199,12 @@ static void announce(void *arg, struct hf_notify *nt, uint64_t realm, char told[
     snprintf(told, HF_NOTIFY_ADDRESS_BYTES, "%s", address);
 }
 
-/* A new cluster is at level 1 until its members have met; their own levels show then whether one is old. */
-static bool has_old_member(const struct hf_node_status *status)
-{
-    bool is_old = status->level > 1 && status->level < HF_LEVEL_LARGE_WORDS;
-
-    for (uint32_t i = 0; i < status->n_peers; i++)
-        is_old |= status->peers[i].level != 0 && status->peers[i].level < HF_LEVEL_LARGE_WORDS;
-    return is_old;
-}
-
 void hf_net_leader_look(struct hf_net *net)
 {
     const struct hf_node_status *status = net->ops.status(net->ops.data);
     uint64_t leader = hf_near_leader(status);
 
     net->leader.is_stale = true;
-    net->leader.may_be_old = has_old_member(status);
     if (leader != 0)
         net->leader.lost_ms = 0;
     else if (net->leader.lost_ms == 0)

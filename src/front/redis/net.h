@@ -29,7 +29,6 @@ struct hf_net_config {
     uint64_t output_soft_bytes;       /* above this, reading from the client pauses (default 1 MiB) */
     uint64_t idle_timeout_ms;         /* 0 = never */
     uint64_t no_leader_disconnect_ms; /* time without a leader until dependent clients are closed; 0 = never */
-    bool is_bulk_default;             /* the operator has not set limits.bulk_bytes_max */
     uint32_t pipeline_max;            /* commands of one connection in flight or queued; more wait unparsed */
     int64_t min_replicas;             /* min-replicas-to-write */
     uint32_t (*voters)(void *data);   /* of the shard, 0 = unknown. Gets the data of `ops`, only with min_replicas */

@@ -313,9 +313,7 @@ static void on_answer(struct hf_dispatch_req *req)
         hf_net_drain_note_sql(c, req);
     if (req->command->flags & HF_CMD_ADMIN)
         await_verifiers(request, &words);
-    if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_PUBLISH)
-        hf_notify_count_receivers(c->net->notify, &words, &req->reply);
-    else if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_LISTEN)
+    if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_LISTEN)
         watch = open_watch(c, &words, req);
     /* A larger answer counts at once, smaller ones bring the expectation down bit by bit. */
     if (req->reply.buf.len >= c->answer_bytes)

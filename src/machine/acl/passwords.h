@@ -56,9 +56,6 @@ void hf_passwords_add_to(const struct hf_passwords *p, struct hf_acl_user *u);
  * `default`. */
 bool hf_passwords_words_revoke(struct hf_slice plain, const char *hash);
 bool hf_passwords_user_revokes(const struct hf_acl_user *u, const char *hash);
-#define HF_ERR_REVOCATION_LEVEL                                                                                        \
-    "ERR this would revoke the password of requirepass or cluster-requirepass, which needs feature level 5: upgrade "  \
-    "all members, or change the setting with CONFIG SET"
 
 /* ---- merge.c: ACL files -------------------------------------------------------------------------------- */
 

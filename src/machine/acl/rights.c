@@ -396,23 +396,6 @@ bool hf_rights_is_revoked(const struct hf_rights *r, struct hf_slice password)
     return strcmp(hash, r->passwords.own) == 0 && strcmp(hash, r->passwords.state.cluster) != 0;
 }
 
-bool hf_rights_needs_level(const struct hf_rights *r, const struct hf_command *command, const struct hf_args *args)
-{
-    const struct hf_rights_passwords *p = &r->passwords;
-    struct hf_buf plain = {0}, error = {0};
-    bool revokes;
-
-    if (command->op != HF_OP_ACL_SETUSER || p->level != HF_LEVEL_RIGHTS ||
-        !hf_slice_eq(args->at[2], hf_slice_str(default_name)))
-        return false;
-    revokes = hf_acl_plain(args->at + 3, args->n - 3, &plain, &error) &&
-              (hf_passwords_words_revoke(hf_buf_slice(&plain), p->own) ||
-               hf_passwords_words_revoke(hf_buf_slice(&plain), p->state.cluster));
-    hf_buf_free(&plain);
-    hf_buf_free(&error);
-    return revokes;
-}
-
 bool hf_rights_allow(const struct hf_rights_user *u, const struct hf_command *command, const struct hf_args *args,
                      struct hf_acl_refusal *refusal)
 {

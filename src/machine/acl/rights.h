@@ -79,14 +79,10 @@ struct hf_rights_passwords {
     struct hf_passwords state;
     char own[HF_ACL_HASH_CHARS + 1]; /* the hash of this node's requirepass; "" = none */
     bool is_own_revoked;
-    uint32_t level; /* the cluster's feature level */
 };
 struct hf_rights_passwords *hf_rights_passwords(struct hf_rights *r);
 /* Reports whether the password is this node's requirepass, is revoked, and differs from cluster-requirepass. */
 bool hf_rights_is_revoked(const struct hf_rights *r, struct hf_slice password);
-/* Reports whether this is an ACL SETUSER that, below HF_LEVEL_REVOCATION, would return OK but leave the password of a
- * setting valid. */
-bool hf_rights_needs_level(const struct hf_rights *r, const struct hf_command *command, const struct hf_args *args);
 
 /* Reports whether the user may run the command now. If not, fills in `refusal` unless it is NULL. */
 bool hf_rights_allow(const struct hf_rights_user *u, const struct hf_command *command, const struct hf_args *args,

@@ -58,7 +58,6 @@ struct hf_client {
     enum hf_read_level read_level; /* for reads outside HF.READ */
     uint64_t bound_ms;             /* with HF_READ_BOUNDED */
     uint64_t token;                /* log index that its replies reflect; current for FRAMING commands only */
-    bool is_token_unknown;         /* `token` lacks replies from a leader of an older release */
     bool wants_tokens;             /* RESP3: each reply has its log index as an attribute */
     uint8_t database;              /* set by SELECT */
     bool is_sentinel;              /* connected to the Sentinel port */

@@ -198,7 +198,7 @@ enum hf_special {
     HF_SPECIAL_WAIT,    /* HF.WAIT token [ms]: a NOGATE read that starts once the node has applied the index */
     HF_SPECIAL_IMPORT,  /* HIMPORT SET: runs as HF.HREPLACE */
     HF_SPECIAL_SELECT,  /* LOCAL; in a transaction, it applies to the commands after it */
-    HF_SPECIAL_PUBLISH, /* WRITE: below HF_LEVEL_SUBSCRIBERS, the front end fills in the number of receivers */
+    HF_SPECIAL_PUBLISH, /* WRITE: PUBLISH or SPUBLISH */
     HF_SPECIAL_LISTEN,  /* READ: after the reply, the front end sends the changes since its index (HF.WATCH) */
     HF_SPECIAL_NODE,    /* HF.NODE: dispatch queries the named node */
     HF_SPECIAL_QUIT,    /* LOCAL, and never queued by MULTI */

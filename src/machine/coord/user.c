@@ -18,6 +18,7 @@
 #include "command/hidden.h"
 #include "command/local_ops.h"
 #include "command/operation.h"
+#include "entry/entry.h"
 #include "store/users.h"
 
 #include <stdio.h>
@@ -25,7 +26,6 @@
 #include <sys/random.h>
 
 _Static_assert(HF_ACL_NAME_MAX == HF_USER_NAME_MAX && HF_ACL_USERS_MAX == HF_USERS_MAX, "the store has the same room");
-_Static_assert(HF_MANY_USERS_LEVEL == HF_LEVEL_TENANTS, "and raises it at the same level");
 
 #define DEFAULT_USER "default"
 #define ERR_ROOM     "ERR there is no room: the limit is %u users, of %u bytes in total"

@@ -4,6 +4,7 @@
 #include "command/ops.h"
 #include "command/rows.h"
 #include "command/stored_map.h"
+#include "entry/entry.h"
 #include "store/items.h"
 #include "store/long.h"
 #include "store/usage.h"
@@ -467,15 +468,13 @@ static int plan_copy(struct hf_plan *plan, const struct hf_args *args)
     return 0;
 }
 
-#define LEVEL_OF_COPIES 4 /* below it members do not know the limit */
-
 static bool has_room_for_copy(struct hf_apply_ctx *cx, struct hf_slice from, struct hf_reply *out)
 {
     struct hf_items_info items = {0};
     struct hf_string string = {0};
     struct hf_row row;
 
-    if (hf_store_level(cx->store) < LEVEL_OF_COPIES)
+    if (hf_store_level(cx->store) < HF_LEVEL_COPY_LIMIT)
         return true;
     if (!hf_store_items_info(cx->store, from, &items))
         (void)hf_store_find_string(cx->store, from, &row, &string);

@@ -48,7 +48,7 @@ void hf_consensus_send_clock(struct hf_consensus *c, uint64_t to)
     hf_buf_free(&buf);
 }
 
-void hf_consensus_hear_wall(struct hf_consensus *c, struct hf_other *o, int64_t wall_ms, bool is_set)
+static void hear_wall(struct hf_consensus *c, struct hf_other *o, int64_t wall_ms, bool is_set)
 {
     uint64_t now = hf_consensus_now(c);
     int64_t least_ms = o->wall_ms + (int64_t)(now - o->wall_heard_ms) - BACK_MS;
@@ -97,7 +97,7 @@ void hf_consensus_on_clock(struct hf_consensus *c, uint64_t from, struct hf_slic
 
     if (!hf_reader_done(&r) || !o)
         return;
-    hf_consensus_hear_wall(c, o, wall_ms, steps != o->wall_steps);
+    hear_wall(c, o, wall_ms, steps != o->wall_steps);
     o->wall_steps = steps;
     if (clock_ms > 0 && c->events.on_cluster_clock)
         c->events.on_cluster_clock(c->events.data, clock_ms, term, from == hf_consensus_leader(c));

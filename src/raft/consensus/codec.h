@@ -19,15 +19,14 @@ enum hf_raft_message_type {
     HF_MSG_TIMEOUT_NOW = 6,
     HF_MSG_PING = 16,   /* read gate: u64 term, u64 sequence, u32 lease_ms (0 = no lease requested) */
     HF_MSG_PONG = 17,   /* u64 term, u64 sequence, u8 flags (bit 0: term not above yours, bit 1: promise) */
-    HF_MSG_BEHIND = 18, /* ignored; release 0.1.0 sent it to a member that needed a copy of the state */
     HF_MSG_STATUS = 19, /* i64 wall clock in ms, u64 lowest index that a member needs (0 unless from the leader), u64
                            term, u8 flags (bit 0: disk space is low) */
-    /* Feature level 2 and later. Releases ignore the types that they do not know. */
+    /* Releases ignore the types that they do not know. */
     HF_MSG_LEVEL = 20,   /* u32 feature level that the sender supports. With zones: u8 length, zone, u8 flags, u8 voters
-                            heard (prefer.c), and then u64 apply_bytes. Older releases ignore these */
+                            heard (prefer.c), and then u64 apply_bytes */
     HF_MSG_OPERATE = 21, /* a membership request for the leader; see members/change.c */
     HF_MSG_OPERATED = 22,     /* its result */
-    HF_MSG_READ_INDEX = 24,   /* request for a read index, from level 3 on; see readindex.c */
+    HF_MSG_READ_INDEX = 24,   /* request for a read index; see readindex.c */
     HF_MSG_READ_INDEXED = 25, /* the reply */
     HF_MSG_CLOCK = 26,        /* clock readings; see clock.c */
     HF_MSG_PACE = 27,         /* u32 ms that the sender needs to store a vote (elect.c), u16 pressure (pressure.c) */

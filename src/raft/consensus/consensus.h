@@ -166,10 +166,9 @@ void hf_consensus_gate(struct hf_consensus *c, struct hf_gate *gate);
  * the state has applied `index`. The leader uses the gate. Other nodes ask the leader, with one message for all
  * requests of a loop turn.
  *
- * Errors mean that nothing happened: HF_E_TIMEOUT (no reply within timeout_ms), HF_E_NOT_LEADER (the leader is gone),
- * HF_E_VERSION (the leader's release does not support the request). cb is called exactly once, never from inside this
- * call, and in the order of the calls, since a reply also covers all earlier requests. The struct must remain valid
- * until then. */
+ * Errors mean that nothing happened: HF_E_TIMEOUT (no reply within timeout_ms) or HF_E_NOT_LEADER (the leader is gone).
+ * cb is called exactly once, never from inside this call, and in the order of the calls, since a reply also covers all
+ * earlier requests. The struct must remain valid until then. */
 struct hf_read_index {
     void *data;
     void (*cb)(struct hf_read_index *req, int rc);
@@ -266,7 +265,7 @@ uint64_t hf_consensus_marker_index(const struct hf_consensus *c);
 /* ---- feature levels and live settings ----------------------------------------------------------------- */
 
 /* The lowest feature level that the members of the configuration have announced; 0 if one of them has announced none.
- * The leader raises the cluster's level to it. */
+ */
 uint32_t hf_consensus_members_level(const struct hf_consensus *c);
 /* The lowest apply_bytes that a member has announced, or 0. *is_complete tells whether all have announced one. */
 uint64_t hf_consensus_members_apply_bytes(struct hf_consensus *c, bool *is_complete);
@@ -342,7 +341,7 @@ void hf_consensus_send_note(struct hf_consensus *c, uint64_t member, uint8_t typ
 struct hf_link *hf_consensus_proxy_link(struct hf_consensus *c, uint64_t node_id);
 /* For the links to other shards (peer/shards.h). NULL before the start. */
 struct hf_peers *hf_consensus_peers(struct hf_consensus *c);
-/* The shortages of a member's disk (R15). Releases before HF_LEVEL_QUOTAS send and read only the first. */
+/* The shortages of a member's disk (R15). */
 enum hf_disk_flags {
     HF_DISK_LOW = 1 << 0,
     HF_DISK_CRITICAL = 1 << 1,

@@ -57,7 +57,7 @@ void hf_consensus_note_behind(struct hf_consensus *c, struct hf_other *o)
     if (is_away(c, o))
         return;
     o->needs_copy = true;
-    if (o->level >= HF_LEVEL_COPIES && c->events.on_behind && !c->is_closing && !c->suspension.is_active)
+    if (o->level != 0 && c->events.on_behind && !c->is_closing && !c->suspension.is_active)
         c->events.on_behind(c->events.data, o->id, oldest_copy(c));
 }
 

@@ -195,7 +195,6 @@ void hf_consensus_on_room(struct hf_consensus *c, uint64_t from, struct hf_slice
 
 /* clock.c */
 void hf_consensus_send_clock(struct hf_consensus *c, uint64_t to);
-void hf_consensus_hear_wall(struct hf_consensus *c, struct hf_other *o, int64_t wall_ms, bool is_set);
 void hf_consensus_start_clock(struct hf_consensus *c);
 void hf_consensus_on_clock(struct hf_consensus *c, uint64_t from, struct hf_slice payload);
 void hf_consensus_watch_clocks(struct hf_consensus *c);

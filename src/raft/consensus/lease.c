@@ -18,7 +18,6 @@
  *     start, which forgets promises.
  *   - A promise yields only to the election for term P + 1 that the leader of term P ordered itself. It is void after
  *     that, and once a later leader is known, because its beneficiary no longer has a lease.
- *   - Leases require feature level 3, at which every member understands its promises.
  *
  * An idle cluster sends nothing: the lease is renewed when it is used and less than half of it is left. */
 #include "consensus/internal.h"
@@ -40,8 +39,7 @@ static bool may_hold(const struct hf_consensus *c)
     uint64_t term = raft_current_term(&c->raft);
 
     return hf_consensus_is_leader(c) && c->role == HF_ROLE_LEADER && c->reported_term == term &&
-           c->config.lease_ms > 0 && c->level >= HF_LEVEL_READS && c->lease.barred_term != term && !c->is_held &&
-           !hf_consensus_is_mute(c);
+           c->config.lease_ms > 0 && c->lease.barred_term != term && !c->is_held && !hf_consensus_is_mute(c);
 }
 
 /* Returns the lease length that the next ping requests; 0 = none. */

@@ -10,6 +10,7 @@
  * HF_ENTRY_UNKNOWN. A member's lineage is accepted only if it has that order. */
 #include "base/hash.h"
 #include "consensus/internal.h"
+#include "entry/level.h"
 
 #define FILE_NAME "lineage"
 #define TERMS_MAX 256u
@@ -93,7 +94,9 @@ struct hf_position hf_lineage_find_reuse(const struct hf_buf *own, const struct 
 void hf_consensus_fill_barrier(const struct hf_consensus *c, struct hf_log_entry *e)
 {
     HF_ASSERT(e->type == HF_ENTRY_BARRIER && e->len == HF_BARRIER_BYTES);
-    hf_store_u64(e->data, hf_hash64(&e->term, sizeof e->term, c->config.seed));
+    /* At this level, a random number would make the next start see a hold of 0.6.0 (datadir/hold.h). */
+    hf_store_u64(e->data,
+                 hf_level_was_held(c->identity.level) ? 0 : hf_hash64(&e->term, sizeof e->term, c->config.seed));
 }
 
 static void add_entry(struct hf_buf *lineage, const struct hf_log_entry *e)

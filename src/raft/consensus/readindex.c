@@ -13,17 +13,15 @@
  * unanswered question is repeated with the next sequence. Sequences begin at a random number, so that a late reply to
  * the previous process is not mistaken for one to this process.
  *
- * A request that ends without an index had no effect: the leader has changed or is unknown, the request timed out, or
- * the leader's release does not support it. */
+ * A request that ends without an index had no effect: the leader has changed or is unknown, or the request timed out.
+ */
 #include "consensus/internal.h"
 
 /* An unanswered question is repeated after this time: a message may have been lost, or the link may be down. */
 #define HF_QUESTION_RETRY_MS 50u
 /* The number of gates that the leader keeps open for one member's questions. Further questions are dropped: an earlier
- * one will be answered, and the member asks again. A leader below HF_LEVEL_ZONES keeps only eight. */
+ * one will be answered, and the member asks again. */
 #define HF_QUESTIONS_PER_MEMBER_MAX (HF_CADENCE_WINDOW_MAX + 4)
-/* A leader that supports only a lower feature level drops a question with a term. */
-#define LEVEL_OF_TERMS 8u
 
 struct hf_question { /* on the leader: another node's question */
     struct hf_question *next;
@@ -146,7 +144,7 @@ static void send_question(struct hf_consensus *c, uint64_t leader)
     }
     hf_buf_put_u64(buf, c->reads.sequence);
     /* The term counts like a reply to a ping, which a leader with another log does not get either (R1013). */
-    if (o && o->level >= LEVEL_OF_TERMS && !hf_consensus_is_estranged(c, leader))
+    if (o && !hf_consensus_is_estranged(c, leader))
         hf_buf_put_u64(buf, raft_current_term(&c->raft));
     hf_consensus_send_simple(c, leader, HF_MSG_READ_INDEX, hf_buf_slice(buf));
     wake_at(c, c->reads.sent_ms + HF_QUESTION_RETRY_MS);
@@ -161,8 +159,6 @@ static void ask_leader(struct hf_consensus *c, const struct hf_other *leader)
     if (!c->reads.asked.first)
         c->reads.settled = c->reads.sequence;
     n_in_flight = c->reads.sequence - c->reads.settled;
-    if (leader->level < HF_LEVEL_ZONES && n_in_flight >= HF_CADENCE_WINDOW_MIN)
-        return;
     wait_ms = hf_cadence_wait_ms(&c->reads.cadence, n_in_flight, c->env->boot_ns(c->env));
     if (wait_ms == 0)
         send_question(c, leader->id);
@@ -186,8 +182,6 @@ static void ask(struct hf_consensus *c)
         end_all(&c->reads.fresh, HF_E_NOT_LEADER);
     } else if (c->is_held || !o || !hf_peers_link(c->peers, leader, HF_CHANNEL_RAFT)) {
         wake_at(c, hf_consensus_now(c) + HF_QUESTION_RETRY_MS);
-    } else if (o->level < HF_LEVEL_READS) {
-        end_all(&c->reads.fresh, HF_E_VERSION);
     } else {
         ask_leader(c, o);
     }

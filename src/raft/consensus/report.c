@@ -139,15 +139,16 @@ void hf_consensus_send_reports(struct hf_consensus *c, uint64_t to)
 void hf_consensus_on_status(struct hf_consensus *c, uint64_t from, struct hf_slice payload)
 {
     struct hf_reader r = hf_reader(payload);
-    int64_t wall = (int64_t)hf_read_u64(&r);
-    uint64_t needs = hf_read_u64(&r), term = hf_read_u64(&r);
-    uint8_t flags = hf_read_u8(&r);
     struct hf_other *o = hf_consensus_other(c, from);
+    uint64_t needs, term;
+    uint8_t flags;
 
+    (void)hf_read_u64(&r); /* HF_MSG_CLOCK has the wall clock too */
+    needs = hf_read_u64(&r);
+    term = hf_read_u64(&r);
+    flags = hf_read_u8(&r);
     if (!hf_reader_done(&r) || !o)
         return;
-    if (o->level < HF_LEVEL_CLOCK) /* otherwise it sends HF_MSG_CLOCK */
-        hf_consensus_hear_wall(c, o, wall, true);
     o->disk = flags;
     if (needs != 0) {
         o->needs_from = needs;

@@ -10,9 +10,7 @@
 #include <inttypes.h>
 #include <limits.h>
 
-/* A release below this level would not know that it is excused, and would let its clients wait. */
-#define LEVEL_EXCUSES 8u
-#define FLAG_EXCUSED  1u
+#define FLAG_EXCUSED 1u
 /* The leader repeats HF_MSG_ROOM every HF_STATUS_INTERVAL_MS. */
 #define EXCUSE_VALID_MS (3u * HF_STATUS_INTERVAL_MS)
 /* A member that is silent for this long is down, and its disk does not fill up. */
@@ -69,10 +67,9 @@ static bool has_majority(const struct hf_consensus *c, unsigned flags, unsigned 
     return n > hf_consensus_voters(c) / 2;
 }
 
-/* The level is 0 while the member is not connected. */
 static bool is_dispensable(const struct hf_consensus *c, const struct hf_other *o, unsigned flags, unsigned step)
 {
-    return !is_voter(c, o->id) || ((o->level == 0 || o->level >= LEVEL_EXCUSES) && has_majority(c, flags, step));
+    return !is_voter(c, o->id) || has_majority(c, flags, step);
 }
 
 /* ---- which shortages count ---------------------------------------------------------------------------- */
@@ -242,7 +239,7 @@ static void hand_over(struct hf_consensus *c)
         hf_consensus_now(c) < c->room.handover_ms || !has_majority(c, 0, ANY_STEP))
         return;
     for (const struct hf_other *o = c->others; o < c->others + c->n_others; o++)
-        if (!(o->disk & HF_DISK_LOW) && o->level >= LEVEL_EXCUSES && is_working(c, o) &&
+        if (!(o->disk & HF_DISK_LOW) && o->level != 0 && is_working(c, o) &&
             (!best || hf_consensus_successor_rank(c, o) < hf_consensus_successor_rank(c, best)))
             best = o;
     if (!best)

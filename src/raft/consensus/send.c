@@ -472,7 +472,7 @@ void hf_consensus_send(struct hf_consensus *c, const struct raft_message *m)
     case RAFT_INSTALL_SNAPSHOT:
         hf_consensus_note_behind(c, o);
         /* The member may already have that state, with only its reply lost. If so, it reports its position. */
-        if (o->level >= HF_LEVEL_COPIES && c->marker.index == m->install_snapshot.last_index)
+        if (o->level != 0 && c->marker.index == m->install_snapshot.last_index)
             hf_consensus_send_install(c, o->id, c->marker.index, c->marker.term, c->marker.configuration_index,
                                       hf_buf_slice(&c->marker.configuration));
         return;

@@ -64,7 +64,7 @@ struct hf_identity {
     char name[HF_MEMBER_NAME_BYTES + 1]; /* of this node; "" = the id in digits */
     bool is_joining; /* not a member yet; node_id and cluster_id are 0 until a leader supplies them */
     bool wants_vote; /* joined in order to vote, but is not a voter yet */
-    uint32_t level;  /* the cluster's feature level, or 0 below 2; older releases must not start here (R26) */
+    uint32_t level;  /* the cluster's feature level, or 0; older releases must not start here (R26) */
     bool is_removed; /* no longer a member; must not start again */
     char replaces[HF_MEMBER_NAME_BYTES + 1]; /* name or id of the member to replace; "" = none */
     enum hf_unfinished unfinished;
@@ -121,7 +121,7 @@ const char *hf_member_name(const struct hf_member *m, char buf[HF_MEMBER_NAME_BY
 /* A member's address in the Raft configuration includes its store id and any name: "host:port#0123456789abcdef" or
  * "host:port#0123456789abcdef#name". So the identity of every voter is replicated state (R19). Names require feature
  * level 2. The form is canonical: a name that equals the id is omitted by format and refused by parse. A store id of
- * zeroes marks a reservation for a future member. From HF_LEVEL_ZONES on, "+spare" or "+vacated" may follow.
+ * zeroes marks a reservation for a future member. "+spare" or "+vacated" may follow.
  * HF_MEMBER_TEXT_BYTES is always enough for out_size. */
 #define HF_MEMBER_TEXT_BYTES (256u + 17u + 1u + HF_MEMBER_NAME_BYTES + 8u)
 void hf_member_format(const struct hf_member *m, char *out, size_t out_size);

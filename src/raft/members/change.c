@@ -6,7 +6,7 @@
  *   OPERATE    u64 request, u8 op, then node, other and address (each u32 length + bytes), u64 store id
  *   OPERATED   u64 request, u8 code (0 done, 1 refused without effect, 2 not the leader: retry, 3 unknown),
  *              u32 length + text, u64 node id (of a node that joined; with code 2, of a member that REPLACE has already
- *              removed; otherwise 0), from HF_LEVEL_PLACES on u64 index and u64 term of its last entry (or 0)
+ *              removed; otherwise 0), u64 index and u64 term of its last entry (or 0)
  *
  * A change requires that the leader has committed an entry of its own term (the single-server rule needs that, and
  * libraft does not check it), that no other change is uncommitted, and that a majority of the future voters is
@@ -22,6 +22,7 @@
 #include "audit/audit.h"
 #include "base/crashpoint.h"
 #include "base/names.h"
+#include "entry/level.h"
 #include "members/edit.h"
 
 #include <inttypes.h>
@@ -56,10 +57,8 @@ static void answer_forwarded(struct hf_consensus *c, uint64_t to, uint64_t reque
     hf_buf_put_u8(&buf, (uint8_t)code);
     hf_buf_put_slice(&buf, hf_slice_str(text));
     hf_buf_put_u64(&buf, node_id);
-    if (c->level >= HF_LEVEL_PLACES) {
-        hf_buf_put_u64(&buf, place.index);
-        hf_buf_put_u64(&buf, place.term);
-    }
+    hf_buf_put_u64(&buf, place.index);
+    hf_buf_put_u64(&buf, place.term);
     hf_consensus_send_simple(c, to, HF_MSG_OPERATED, hf_buf_slice(&buf));
     hf_buf_free(&buf);
 }
@@ -417,6 +416,8 @@ static enum readiness is_ready(const struct hf_consensus *c)
     if (!hf_consensus_is_leader(c) || !hf_consensus_can_step(c) || c->own_term_index == 0 ||
         c->commit_index < c->own_term_index || c->delivered_index < c->own_term_index || hf_consensus_is_mute(c))
         return WAIT;
+    if (!hf_level_is_served(c->level)) /* it is about to rise */
+        return WAIT;
     if (c->membership->operation.op == HF_MEMBER_NAME) /* operators cannot foresee it, and it ends soon */
         return WAIT;
     if (c->membership->operation.is_active || c->is_transferring || c->raft.configuration_uncommitted_index != 0)
@@ -707,17 +708,6 @@ static void begin(struct hf_consensus *c, const struct ask *ask)
     const struct raft_server *s = *ask->node ? hf_members_find(c, ask->node) : NULL, *other;
     char name[HF_MEMBER_NAME_BYTES + 1] = "", other_name[HF_MEMBER_NAME_BYTES + 1] = "", why[TEXT_MAX];
 
-    /* The first release also understands role changes and removals. They must be allowed, because the level cannot rise
-     * while a member is permanently lost. */
-    if ((ask->op == HF_MEMBER_JOIN || ask->op == HF_MEMBER_ADD || ask->op == HF_MEMBER_REPLACE) &&
-        c->level < HF_LEVEL_MEMBERS) {
-        finish(
-            c, CODE_REFUSED,
-            "ERR nodes can join once the cluster is at feature level 2, which it reaches automatically when every "
-            "member runs this release and is connected: upgrade the members, or remove those that are permanently lost",
-            0);
-        return;
-    }
     if (ask->op == HF_MEMBER_JOIN) {
         struct hf_located place = {0};
         struct ask join = *ask;
@@ -914,7 +904,7 @@ static void follow_moved(struct hf_consensus *c)
 {
     char text[HF_MEMBER_TEXT_BYTES];
 
-    if (c->level < HF_LEVEL_MEMBERS || is_ready(c) != READY)
+    if (is_ready(c) != READY)
         return;
     for (unsigned i = 0; i < c->raft.configuration.n; i++) {
         const struct raft_server *s = &c->raft.configuration.servers[i];
@@ -945,7 +935,7 @@ static void record_names(struct hf_consensus *c)
     bool has_news = false;
     char why[TEXT_MAX];
 
-    if (c->level < HF_LEVEL_FOUNDERS || is_ready(c) != READY)
+    if (is_ready(c) != READY)
         return;
     for (unsigned i = 0; i < c->raft.configuration.n; i++) {
         const struct raft_server *s = &c->raft.configuration.servers[i];
@@ -992,7 +982,7 @@ static bool succeeds(const struct hf_consensus *c, const struct raft_server *t, 
 /* Removes a learner that is away and has a successor. It remains from a node that was wiped while it was a learner. */
 static void drop_shadowed(struct hf_consensus *c)
 {
-    if (c->level < HF_LEVEL_MEMBERS || is_ready(c) != READY) {
+    if (is_ready(c) != READY) {
         c->membership->steady_since_ms = hf_consensus_now(c);
         return;
     }
@@ -1046,17 +1036,6 @@ static void place(struct hf_consensus *c, struct hf_member_request *req)
     if (req->step < 0) {
         answer_own(c, req, CODE_REFUSED, "ERR too many membership requests are waiting on this node: try again later",
                    0, nowhere);
-        return;
-    }
-    /* An older leader would take the request for a plain demotion. */
-    if (req->op == HF_MEMBER_DEMOTE && strcmp(req->other, "spare") == 0 && c->level < HF_LEVEL_ZONES) {
-        answer_own(
-            c, req, CODE_REFUSED,
-            c->identity.is_joining
-                ? "LOADING this node is still joining its cluster: nothing was changed"
-                : "ERR spares require feature level 5, which the cluster reaches when every member runs this release "
-                  "and is connected",
-            0, nowhere);
         return;
     }
     if (hf_consensus_is_leader(c)) {

@@ -27,8 +27,8 @@ bool hf_members_await_drain(struct hf_consensus *c, uint64_t id)
 
     if (op->drain_until_ms == 0)
         op->drain_until_ms = hf_consensus_now(c) + HF_DRAIN_MS;
-    if (!m->drain || op->is_drained || hf_consensus_now(c) >= op->drain_until_ms || !other ||
-        other->level < HF_LEVEL_MACHINES || !hf_members_is_reachable(c, id))
+    if (!m->drain || op->is_drained || hf_consensus_now(c) >= op->drain_until_ms || !other || other->level == 0 ||
+        !hf_members_is_reachable(c, id))
         return false;
     if (!hf_timer_is_active(&m->drain_timer)) {
         hf_store_u64(payload, op->drain_until_ms);

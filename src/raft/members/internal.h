@@ -113,7 +113,7 @@ struct hf_leaving {
     struct hf_addresses directions;
 };
 
-/* The codes of JOINED (join.c). The last two are followed by addresses, and older releases take them for refusals. */
+/* The codes of JOINED (join.c). The last two are followed by addresses. */
 enum hf_joined_code { HF_JOINED_YES = 0, HF_JOINED_REFUSED, HF_JOINED_AGAIN, HF_JOINED_ELSEWHERE, HF_JOINED_IDLE };
 
 /* Operations that the leader starts itself. */
@@ -264,7 +264,7 @@ void hf_members_on_silence(struct hf_consensus *c, uint64_t from, struct hf_slic
 enum hf_member_mark hf_members_mark(const struct raft_server *s);
 
 /* claim.c */
-#define HF_CLAIM_MARK '=' /* not valid in a name, so leaders of older releases refuse a claim */
+#define HF_CLAIM_MARK '=' /* not valid in a name */
 /* The leader reports a name as taken if it has heard from that member within HF_STATUS_INTERVAL_MS. If it still does so
  * this long after the first time, the member is not this node's predecessor. */
 #define HF_CLAIM_ALIVE_MS (UINT64_C(2) * HF_STATUS_INTERVAL_MS)

@@ -61,8 +61,10 @@ void hf_members_set_guard(struct hf_consensus *c, enum hf_members_verdict (*guar
 /* The function receives the guard's data, and tells whether this recovered shard still serves nothing. May be NULL. */
 void hf_members_set_recovering(struct hf_consensus *c, bool (*is_recovering)(void *data));
 
-/* Sets the cluster's feature level, as read from the state. It determines what this node may send. */
+/* Sets the cluster's feature level, as read from the state. Changes of members wait for the floor. */
 void hf_members_set_level(struct hf_consensus *c, uint32_t level);
+/* Stops this member, and reports the reason through on_failed. */
+void hf_members_fail(struct hf_consensus *c, int err, const char *why);
 /* The index of the latest change of members, even if it is not committed; 0 if there has been none. */
 uint64_t hf_members_change_index(const struct hf_consensus *c);
 

@@ -2,6 +2,7 @@
  *
  * An idle node is sent on until it reaches the leader of shard 0, or a member of the shard that it is to join. It keeps
  * that link and repeats its question every second, so the roster is the set of those links. */
+#include "entry/level.h"
 #include "members/internal.h"
 #include "peer/shards.h"
 
@@ -268,11 +269,9 @@ static void judge_idle(const struct hf_consensus *c, const struct hf_link *link,
         snprintf(a->text, sizeof a->text,
                  "the certificate of this node is not for %s: start it with the --name that its certificate has",
                  q->node.name);
-    } else if (c->level < HF_LEVEL_SHARDS) {
+    } else if (!hf_level_is_served(c->level)) {
         a->code = HF_LOCATED_WAIT;
-        snprintf(a->text, sizeof a->text,
-                 "idle nodes need feature level %d, which the cluster reaches when every member runs this release",
-                 HF_LEVEL_SHARDS);
+        snprintf(a->text, sizeof a->text, "the cluster has not reached its feature level yet");
     } else if (judge_by_name(c, q, a)) {
         return;
     } else if (c->identity.shard != 0 || (!hf_consensus_is_leader(c) && hf_consensus_hears_leader(c))) {

@@ -6,6 +6,8 @@
  * after a crash, and a removed node never starts again (R19). Changes made during a write are combined into the next
  * write. */
 #include "base/crashpoint.h"
+#include "datadir/hold.h"
+#include "entry/level.h"
 #include "members/internal.h"
 
 #include <inttypes.h>
@@ -144,6 +146,9 @@ int hf_members_open_identity(struct hf_consensus *c, char *why, size_t why_size)
     rc = hf_members_check_duplicate(c, why, why_size);
     if (rc == 0)
         rc = hf_members_check_clone(c, why, why_size);
+    /* The start reports a damaged journal itself. */
+    if (rc == 0 && hf_hold_check(c->env->fs, c->dir, why, why_size) == HF_E_VERSION)
+        rc = HF_E_FOREIGN;
     if (rc == 0)
         rc = correct_wishes(c, why, why_size);
     if (rc < 0)
@@ -264,11 +269,16 @@ void hf_members_save_identity(struct hf_consensus *c)
 void hf_members_set_level(struct hf_consensus *c, uint32_t level)
 {
     c->membership->level_next = level;
-    if (level >= 2 && c->membership->identity_next.level < level) {
+    if (hf_level_is_served(level) && c->membership->identity_next.level < level) {
         c->membership->identity_next.level = level;
         hf_members_save_identity(c);
     }
     hf_members_level_saved(c);
+}
+
+void hf_members_fail(struct hf_consensus *c, int err, const char *why)
+{
+    hf_consensus_fail(c, err, "%s", why);
 }
 
 uint64_t hf_members_change_index(const struct hf_consensus *c)
@@ -284,6 +294,6 @@ void hf_members_level_saved(struct hf_consensus *c)
     if (c->identity.level != c->membership->identity_next.level || c->level == c->membership->level_next)
         return;
     c->level = c->membership->level_next;
-    if (c->level >= HF_LEVEL_FOUNDERS && !c->is_closing)
-        c->env->post(c->env, &c->membership->request_task); /* to record the names */
+    if (!c->is_closing)
+        c->env->post(c->env, &c->membership->request_task); /* requests wait for the floor */
 }

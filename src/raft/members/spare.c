@@ -374,7 +374,7 @@ void hf_members_check_spares(struct hf_consensus *c)
 
     if (c->is_closing || c->has_failed || !c->is_raft_open)
         return;
-    if (hf_consensus_is_leader(c) && c->level >= HF_LEVEL_ZONES) {
+    if (hf_consensus_is_leader(c)) {
         if (sp->term != hf_consensus_term(c)) {
             sp->term = hf_consensus_term(c);
             sp->since_ms = hf_consensus_now(c);

@@ -81,8 +81,8 @@ static const uint8_t *incarnation_of(const struct hf_link *l)
     return l->theirs.is_formed ? l->theirs.incarnation : l->p->config.self.incarnation;
 }
 
-/* Whether `l` belongs to another process with the same directory. Earlier releases have no process id, but a process
- * dials only one link on each channel. A recovered copy has another incarnation, and is not a clone. */
+/* Whether `l` belongs to another process with the same directory. A recovered copy has another incarnation, and is not
+ * a clone. */
 static bool is_holder(const struct hf_link *l, const struct hf_link *link)
 {
     const struct hf_hello *a = &l->theirs, *b = &link->theirs;
@@ -91,44 +91,33 @@ static bool is_holder(const struct hf_link *l, const struct hf_link *link)
         a->node_id != b->node_id || memcmp(a->cluster_id, b->cluster_id, sizeof a->cluster_id) != 0 ||
         memcmp(incarnation_of(l), incarnation_of(link), sizeof a->incarnation) != 0)
         return false;
-    if (a->process_id != 0 || b->process_id != 0)
-        return a->process_id != b->process_id;
-    return l->state == LINK_UP && !l->is_dialed && !link->is_dialed && l->channel == link->channel &&
-           l->channel != HF_CHANNEL_JOIN;
+    return a->process_id != b->process_id;
 }
 
 enum sign { SIGN_DEAD, SIGN_AWAITED, SIGN_ALIVE };
 
-/* An earlier release cannot answer, but its keepalives continue. The one that it is sent draws a reset from a machine
- * that has rebooted. */
 static enum sign challenge(struct hf_link *l, uint64_t rival)
 {
     struct contest *c = &l->contest;
     uint64_t now = now_of(l->p), keepalive_ms = l->p->config.keepalive_ms, wait_ms = keepalive_ms * 3 / 2;
     uint64_t period_ms = hf_link_patience(l) * keepalive_ms;
-    bool can_answer = l->theirs.process_id != 0;
     bool is_late = now - l->ticked_ms > 2 * period_ms; /* this process was stalled, so input may be unread */
 
     if (c->asked_ms == 0 || (now - c->seen_ms > 3 * keepalive_ms && l->heard_ms >= c->asked_ms))
         *c = (struct contest){.asked_ms = now};
     c->seen_ms = now;
-    if (!is_late && (now - l->heard_ms >= period_ms + wait_ms ||
-                     (can_answer && l->heard_ms < c->asked_ms && now - c->asked_ms >= wait_ms)))
+    if (!is_late &&
+        (now - l->heard_ms >= period_ms + wait_ms || (l->heard_ms < c->asked_ms && now - c->asked_ms >= wait_ms)))
         return SIGN_DEAD;
-    if (can_answer)
-        send_pair(l, HF_FRAME_CHALLENGE, rival);
-    else
-        hf_link_send_own(l, HF_FRAME_KEEPALIVE, hf_slice(NULL, 0));
-    if (can_answer ? c->answered_ms != 0 && c->outlived == rival : l->heard_ms >= c->asked_ms + wait_ms)
-        return SIGN_ALIVE;
-    return SIGN_AWAITED;
+    send_pair(l, HF_FRAME_CHALLENGE, rival);
+    return c->answered_ms != 0 && c->outlived == rival ? SIGN_ALIVE : SIGN_AWAITED;
 }
 
 static bool has_longer_tenure(const struct hf_link *link, const struct hf_link *holder)
 {
     const struct contest *c = &holder->contest;
 
-    return holder->theirs.process_id != 0 && link->theirs.tenure_ms > c->tenure_ms + (now_of(link->p) - c->answered_ms);
+    return link->theirs.tenure_ms > c->tenure_ms + (now_of(link->p) - c->answered_ms);
 }
 
 static void report(const struct hf_link *clone)

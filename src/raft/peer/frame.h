@@ -38,16 +38,15 @@
  *   checks it <---------------------------- PROOF
  *             KEEPALIVE (or REFUSE text) ------->   as above
  *
- * The payload of HELLO grows with the protocol version. A string is a u8 length and that many bytes.
+ * The payload of HELLO follows. A string is a u8 length and that many bytes.
  *
- *   1  u16 protocol_min, u16 protocol_max, u8 channel, u8 flags (1 = formed), 16 bytes cluster id, 16 bytes
- *      incarnation, u64 node id, u64 target id, u64 store id, string peer address, string Redis address
- *   2  string Redis Cluster address, u8 abilities (1 = TLS), string nonce (0 or 16 bytes)
- *   3  string Sentinel address
- *   4  u8 count (at most 32), and a u32 hash for each probe
- *   5  u8 count, and for each endpoint of another client protocol: u8 protocol (above 3), string address
- *      On the SHARD channel, u32 shard and u32 generation follow, and the target id is 0.
- *   6  u64 process id, u64 tenure in ms
+ *   u16 protocol_min, u16 protocol_max, u8 channel, u8 flags (1 = formed), 16 bytes cluster id, 16 bytes incarnation,
+ *   u64 node id, u64 target id, u64 store id, string peer address, string Redis address
+ *   string Redis Cluster address, u8 abilities (1 = TLS), string nonce (0 or 16 bytes), string Sentinel address
+ *   u8 count (at most 32), and a u32 hash for each probe
+ *   u8 count, and for each endpoint of another client protocol: u8 protocol (above 3), string address
+ *   on the SHARD channel, where the target id is 0: u32 shard, u32 generation
+ *   u64 process id, u64 tenure in ms
  *
  * A node of a drill adds 0x4400 to both versions.
  *
@@ -59,7 +58,7 @@
  *
  *   REFUSE     a reason of at most 255 printable ASCII characters
  *   KEEPALIVE  empty
- *   CHALLENGE  u64 id of a rival process, u64 the sender's tenure. Sent only to a node with a process id (clones.c)
+ *   CHALLENGE  u64 id of a rival process, u64 the sender's tenure (clones.c)
  *   ALIVE      the reply, with the same fields
  *   PROOF      from the dialer, one proof (proof.h) for each secret that it knows; from the listener, one proof for
  *              the shared secret, followed by the reason if it refuses */

@@ -8,13 +8,9 @@
 
 #define FLAG_FORMED     1u
 #define ABLE_TO_ENCRYPT 1u
-/* The protocol versions that added fields to the hello. Version 2 also added the abilities and the nonce. */
-#define PROTOCOL_CLUSTER_ADDRESS  2u
-#define PROTOCOL_SENTINEL_ADDRESS 3u
-#define PROTOCOL_PROBES           4u
-#define PROTOCOL_ENDPOINTS        5u
-#define PROTOCOL_PROCESS          6u
-#define PROCESS_BYTES             (2 * sizeof(uint64_t)) /* what that adds: process_id and tenure_ms */
+#define TOO_OLD                                                                                                        \
+    "one of the two nodes runs a release before 0.6.0: stop all nodes of the cluster and upgrade them together, or "   \
+    "upgrade them one at a time to 0.6.0 and finalize that first (docs/operate/upgrading.md)"
 
 const char *hf_endpoints_find(const struct hf_endpoints *list, uint8_t protocol)
 {
@@ -41,7 +37,7 @@ static void put_string(struct hf_buf *out, const char *s)
     hf_buf_put(out, s, len);
 }
 
-/* Older releases expect the addresses of the first three protocols in fields of their own, so the list has the rest. An
+/* The addresses of the first three protocols have fields of their own, so the list has the rest. An
  * endpoint that would make the hello longer than `end` is left out. */
 static void put_list(struct hf_buf *out, const struct hf_endpoints *list, size_t end)
 {
@@ -67,8 +63,8 @@ static uint16_t own_family(void)
 
 void hf_hello_put(struct hf_buf *out, const struct hf_hello *h)
 {
-    size_t start = out->len, probes_bytes = h->protocol_max < PROTOCOL_PROBES ? 0 : 1 + 4 * (size_t)h->probes.n, len;
-    size_t bytes_max = HF_HELLO_BYTES_MAX - (h->protocol_max < PROTOCOL_PROCESS ? 0 : PROCESS_BYTES);
+    size_t start = out->len, probes_bytes = 1 + 4 * (size_t)h->probes.n, len;
+    size_t bytes_max = HF_HELLO_BYTES_MAX - sizeof h->process_id - sizeof h->tenure_ms;
     const char *sentinel = hf_endpoints_find(&h->endpoints, HF_PROTOCOL_SENTINEL);
 
     hf_buf_put_u16(out, h->protocol_min | own_family());
@@ -82,33 +78,25 @@ void hf_hello_put(struct hf_buf *out, const struct hf_hello *h)
     hf_buf_put_u64(out, h->store_id);
     put_string(out, h->address);
     put_string(out, hf_endpoints_find(&h->endpoints, HF_PROTOCOL_REDIS));
-    if (h->protocol_max < PROTOCOL_CLUSTER_ADDRESS)
-        return;
     put_string(out, hf_endpoints_find(&h->endpoints, HF_PROTOCOL_REDIS_CLUSTER));
     hf_buf_put_u8(out, h->has_tls ? ABLE_TO_ENCRYPT : 0);
     hf_buf_put_u8(out, h->has_secret ? sizeof(h->nonce) : 0);
     if (h->has_secret)
         hf_buf_put(out, h->nonce, sizeof(h->nonce));
-    if (h->protocol_max < PROTOCOL_SENTINEL_ADDRESS)
-        return;
-    /* Four addresses of the greatest length exceed what older releases accept. Clients can do without this one. */
-    len = out->len - start + 1 + strlen(sentinel) + probes_bytes + (h->protocol_max >= PROTOCOL_ENDPOINTS);
+    /* Four addresses of the greatest length exceed the limit. Clients can do without this one. */
+    len = out->len - start + 1 + strlen(sentinel) + probes_bytes + 1;
     put_string(out, len <= bytes_max ? sentinel : "");
-    if (h->protocol_max < PROTOCOL_PROBES)
-        return;
     hf_buf_put_u8(out, (uint8_t)h->probes.n);
     for (unsigned i = 0; i < h->probes.n; i++)
         hf_buf_put_u32(out, h->probes.hashes[i]);
-    if (h->protocol_max >= PROTOCOL_ENDPOINTS)
-        put_list(out, &h->endpoints, start + bytes_max);
+
+    put_list(out, &h->endpoints, start + bytes_max);
     if (h->channel == HF_CHANNEL_SHARD) {
         hf_buf_put_u32(out, h->shard);
         hf_buf_put_u32(out, h->generation);
     }
-    if (h->protocol_max >= PROTOCOL_PROCESS) {
-        hf_buf_put_u64(out, h->process_id);
-        hf_buf_put_u64(out, h->tenure_ms);
-    }
+    hf_buf_put_u64(out, h->process_id);
+    hf_buf_put_u64(out, h->tenure_ms);
 }
 
 /* Addresses appear in logs and in replies to clients, so they must be printable. */
@@ -198,6 +186,10 @@ int hf_hello_decode(struct hf_slice bytes, const struct hf_hello *ours, struct h
     h.protocol_min -= own_family();
     h.protocol_max -= own_family();
     /* Checked first, because the rest may have another layout. */
+    if (h.protocol_max < HF_PEER_PROTOCOL_FLOOR) {
+        snprintf(why, why_size, TOO_OLD);
+        return HF_E_VERSION;
+    }
     if (h.protocol_max < ours->protocol_min || h.protocol_min > ours->protocol_max) {
         snprintf(why, why_size, "no protocol version in common: you support %u to %u, this node %u to %u",
                  h.protocol_min, h.protocol_max, ours->protocol_min, ours->protocol_max);
@@ -211,21 +203,16 @@ int hf_hello_decode(struct hf_slice bytes, const struct hf_hello *ours, struct h
     h.target_id = hf_read_u64(&in);
     h.store_id = hf_read_u64(&in);
     is_good = read_string(&in, h.address) && read_endpoint(&in, HF_PROTOCOL_REDIS, &h.endpoints) &&
-              (h.protocol_max < PROTOCOL_CLUSTER_ADDRESS ||
-               (read_endpoint(&in, HF_PROTOCOL_REDIS_CLUSTER, &h.endpoints) && read_abilities(&in, &h))) &&
-              (h.protocol_max < PROTOCOL_SENTINEL_ADDRESS || read_endpoint(&in, HF_PROTOCOL_SENTINEL, &h.endpoints)) &&
-              (h.protocol_max < PROTOCOL_PROBES || read_probes(&in, &h.probes)) &&
-              (h.protocol_max < PROTOCOL_ENDPOINTS || read_list(&in, &h.endpoints)) && !in.failed;
+              read_endpoint(&in, HF_PROTOCOL_REDIS_CLUSTER, &h.endpoints) && read_abilities(&in, &h) &&
+              read_endpoint(&in, HF_PROTOCOL_SENTINEL, &h.endpoints) && read_probes(&in, &h.probes) &&
+              read_list(&in, &h.endpoints);
     if (channel == HF_CHANNEL_SHARD) {
         h.shard = hf_read_u32(&in);
         h.generation = hf_read_u32(&in);
-        is_good = is_good && !in.failed && h.protocol_max >= PROTOCOL_ENDPOINTS;
     }
-    if (h.protocol_max >= PROTOCOL_PROCESS && ours->protocol_max >= PROTOCOL_PROCESS) {
-        h.process_id = hf_read_u64(&in);
-        h.tenure_ms = hf_read_u64(&in);
-        is_good = is_good && !in.failed;
-    }
+    h.process_id = hf_read_u64(&in);
+    h.tenure_ms = hf_read_u64(&in);
+    is_good = is_good && !in.failed;
     if (h.protocol_max <= ours->protocol_max)
         is_good = is_good && hf_reader_done(&in) && (flags & ~FLAG_FORMED) == 0;
     if (!is_good || channel >= HF_CHANNELS) {

@@ -34,9 +34,6 @@
 #define HF_PEER_STRANGERS_TOLD    32u
 #define HF_PEER_REASONS_TOLD      8u
 #define HF_PEER_REFUSALS_MAX      32u
-/* A dialed STATE or JOIN link that ends without a reply is retried after refused_redial_ms, and then at growing
- * intervals up to this. Release 0.1.0 does not know these channels and closes the stream. */
-#define HF_LINK_UNANSWERED_MAX_MS 15000u
 /* After this time, a dial by name is abandoned in favor of the address from which the member connects to us. */
 #define HF_LINK_NAME_MS_MAX 1500u
 /* See hf_peers_probe. The first attempts follow each other at doubling intervals, because the kernel may close the
@@ -75,7 +72,6 @@ struct hf_link {
     bool was_formed;     /* as in our hello */
     bool is_moving;      /* it ends in order to be redialed with TLS */
     bool has_input;      /* bytes have arrived */
-    bool is_unanswered;  /* dialed: it ended while we waited for the hello */
     bool is_port_closed; /* dialed: the host refused the connection */
     struct dial *dial;
     uint64_t node_id; /* dialed: the target; accepted: the id in its hello. 0 before that, and possibly on JOIN */
@@ -105,7 +101,7 @@ struct dial { /* one per member and channel, one for JOIN, and one in each hf_sh
     enum hf_channel channel;
     struct hf_link *link; /* NULL while waiting to redial */
     struct hf_timer timer;
-    uint64_t backoff_ms, unanswered_ms;
+    uint64_t backoff_ms;
     uint32_t told[HF_PEER_REASONS_TOLD], n_told; /* reasons already logged in this outage */
     bool goes_to_origin;                         /* for the next attempt; see member.origin */
     bool is_encrypted;                           /* likewise, if TLS is optional; see choose_encryption */

@@ -358,7 +358,6 @@ static void on_close(struct hf_stream *s, int rc)
     const char *why = hf_tls_is_stream(s) ? hf_tls_stream_why(s) : "";
 
     link->stream = NULL; /* freed when we return */
-    link->is_unanswered = link->is_dialed && link->state == LINK_HELLO;
     link->is_port_closed = link->state == LINK_CONNECTING && rc == HF_E_REFUSED;
     /* In TLS 1.3, the dialer learns only after its handshake that its certificate was refused. */
     link->has_tls_failed = *why != '\0' && (rc == HF_E_PERM || link->state == LINK_HELLO);

@@ -224,8 +224,6 @@ static bool hurry(struct dial *dial, uint64_t now)
 /* Schedules the next attempt after a dialed link has ended. */
 static void dial_lost(struct dial *dial, const struct hf_link *link, uint64_t now)
 {
-    bool is_optional = dial->channel == HF_CHANNEL_STATE || dial->channel == HF_CHANNEL_JOIN;
-
     dial->link = NULL;
     dial->is_port_closed = link->is_port_closed;
     dial->is_unwelcome = link->was_refused;
@@ -236,14 +234,6 @@ static void dial_lost(struct dial *dial, const struct hf_link *link, uint64_t no
     }
     if (!link->was_up)
         dial->goes_to_origin = !dial->goes_to_origin && dial->member != NULL && dial->member->origin[0] != '\0';
-    if (link->is_unanswered && is_optional) {
-        uint64_t base_ms = dial->unanswered_ms;
-
-        dial->unanswered_ms = hf_backoff_ms(base_ms, HF_LINK_UNANSWERED_MAX_MS, 1);
-        redial_later(dial, base_ms);
-        return;
-    }
-    dial->unanswered_ms = dial->p->config.refused_redial_ms;
     if (link->was_refused) {
         redial_later(dial, dial->p->config.refused_redial_ms);
         return;
@@ -502,7 +492,6 @@ static void init_dial(struct dial *dial, struct hf_peers *p, struct member *m, e
     dial->timer.data = dial;
     dial->timer.cb = redial_cb;
     dial->backoff_ms = p->config.redial_min_ms;
-    dial->unanswered_ms = p->config.refused_redial_ms;
     dial->n_told = 0;
     dial->goes_to_origin = dial->is_port_closed = false;
 }

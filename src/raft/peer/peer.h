@@ -20,8 +20,7 @@ struct hf_link;
 
 /* RAFT carries consensus messages and pings, PROXY client commands and their replies, STATE copies of the state (dialed
  * on demand: hf_peers_want_state), JOIN the requests of nodes that are not members yet (hf_peers_dial_join), and SHARD
- * everything between shards (shards.h). The numbers are on the wire. Release 0.1.0 rejects STATE and JOIN as malformed,
- * and releases before 0.4.0 reject SHARD. */
+ * everything between shards (shards.h). The numbers are on the wire. */
 enum hf_channel {
     HF_CHANNEL_RAFT = 0,
     HF_CHANNEL_PROXY = 1,
@@ -31,12 +30,15 @@ enum hf_channel {
     HF_CHANNELS = 5
 };
 
-#define HF_PEER_PROTOCOL_MIN 1
-#define HF_PEER_PROTOCOL_MAX 6 /* frame.h describes the versions */
-#define HF_PEER_SECRETS      2 /* the current one and a former one */
-#define HF_PEER_SEED_BYTES   32
-#define HF_PEER_FRAME_BYTES  (256u << 10) /* a longer message is split into frames */
-#define HF_PEER_TYPE_MAX     0xefu        /* higher message types are reserved for peer */
+/* Version 6 is that of release 0.6.0, and lower ones are refused. Hellos still announce 1 as the lowest, or an older
+ * listener would refuse first, without naming the way to upgrade. */
+#define HF_PEER_PROTOCOL_MIN   1
+#define HF_PEER_PROTOCOL_FLOOR 6
+#define HF_PEER_PROTOCOL_MAX   6
+#define HF_PEER_SECRETS        2 /* the current one and a former one */
+#define HF_PEER_SEED_BYTES     32
+#define HF_PEER_FRAME_BYTES    (256u << 10) /* a longer message is split into frames */
+#define HF_PEER_TYPE_MAX       0xefu        /* higher message types are reserved for peer */
 
 /* A joining node is not trusted yet, so the number of accepted links, the message size and the queue are small. */
 #define HF_PEER_JOIN_LINKS_MAX         16u
@@ -51,7 +53,7 @@ enum hf_channel {
 #define HF_PEER_PROBES_MAX    32u
 #define HF_PEER_PROBE_REFUSAL "scripts give different results on the two nodes"
 struct hf_peer_probes {
-    unsigned n; /* 0 from a release that has none */
+    unsigned n;
     uint32_t hashes[HF_PEER_PROBES_MAX];
 };
 
@@ -97,7 +99,7 @@ struct hf_hello {
      * that for this nonce. */
     bool has_tls, has_secret;
     uint8_t nonce[16];
-    /* Likewise: the sender's process (0 from an earlier release), and for how long that has had links with members. */
+    /* Likewise: the sender's process, and for how long that has had links with members. */
     uint64_t process_id, tenure_ms;
 };
 

@@ -9,7 +9,7 @@
 #include <string.h>
 
 /* Longer than any pause between two attempts, so a refusal disappears only when it has stopped. */
-#define SHOWN_MS (HF_LINK_UNANSWERED_MAX_MS + 5000u)
+#define SHOWN_MS 20000u
 #define USUAL_MS 60000u
 
 /* While members change, nodes dial an address that has another node by now. That is reported only if it lasts, and not

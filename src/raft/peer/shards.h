@@ -25,8 +25,7 @@ void hf_peers_serve_shards(struct hf_peers *p, const struct hf_shard_events *eve
 void hf_peers_set_shard(struct hf_peers *p, uint32_t shard, uint32_t generation);
 const struct hf_hello *hf_peers_self(const struct hf_peers *p);
 
-/* The refusal of a dialer that has found a new cluster at the address of its shard 0 (R485). It follows "node ID".
- * Release 0.4.0 sends the same text. */
+/* The refusal of a dialer that has found a new cluster at the address of its shard 0 (R485). It follows "node ID". */
 #define HF_PEER_NOT_FIRST_SHARD " belongs to another incarnation of shard 0"
 /* Sets the event for that refusal. `theirs` is authenticated and has this cluster's id. was_formed is from the hello
  * that it has refused, and `data` from hf_peers_events. */

@@ -79,7 +79,7 @@ struct hf_config {
     uint64_t journal_segment_bytes, journal_tail_bytes, journal_retain_bytes, journal_max_bytes, snapshot_journal_bytes;
     uint64_t journal_pin_bytes, transfer_rate;
     /* state */
-    uint64_t state_memory, commit_interval_ms, commit_bytes_max, cache_bytes, dirty_bytes, page_cache_bytes;
+    uint64_t state_memory, commit_interval_ms, commit_bytes_max, page_cache_bytes;
     uint64_t free_disk_min, keys_reserve_bytes, topic_bytes_max, topics_bytes_max, sql_bytes_max;
     uint64_t script_steps, script_memory; /* cluster-wide; scripts read them from the state */
     uint64_t apply_steps;                 /* likewise */
@@ -180,9 +180,8 @@ void hf_config_get(const struct hf_config *c, struct hf_slice pattern,
  * failure, `err` is the error reply without "ERR ". */
 bool hf_config_check(const struct hf_config *c, const struct hf_slice *names, const struct hf_slice *values, uint32_t n,
                      bool *is_cluster, char *err, size_t err_size);
-/* Produces the value to replicate for a validated cluster setting: the value itself, or the hash of a secret. Returns
- * the required feature level. */
-uint32_t hf_config_replicated_value(struct hf_slice name, struct hf_slice value, struct hf_buf *out);
+/* Produces the value to replicate for a validated cluster setting: the value itself, or the hash of a secret. */
+void hf_config_replicated_value(struct hf_slice name, struct hf_slice value, struct hf_buf *out);
 /* Step 2, for node settings: appends the new content of the file "settings" to *out, or returns false with a reason.
  * The values do not take effect yet, because a value in effect must survive a crash. */
 bool hf_config_settings_with(const struct hf_config *c, const struct hf_slice *names, const struct hf_slice *values,

@@ -1,10 +1,7 @@
 /* file.c: parses the file given with --config. A line is `SETTING VALUE`, split into words as in redis.conf
  * (base/words.h). A line that starts with # is a comment.
  *
- * Releases up to 0.1 took the rest of the line as the value, including spaces, quotes and backslashes, and supported
- * double quotes without escapes. A line that they would read differently is rejected with both interpretations, so that
- * an upgrade cannot change a password. The line `quoting redis` declares that the following lines use Redis' rules
- * only. Those releases reject that line, so they cannot misread such a file either. */
+ * The line `quoting redis` has no effect. The package and `holdfast setup` have written it into configurations. */
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/words.h"
@@ -21,38 +18,13 @@
 #define LAST_LINE_BYTES 40u /* of a report: how many lines it leaves out */
 #define BLANKS          " \t\r\n"
 
-/* ---- words -------------------------------------------------------------------------------------------- */
-
-/* What releases up to 0.1 took for the value, given all that stands behind the name, in new memory; NULL = they refused
- * the line. */
-static char *earlier_value(const struct hf_setting *s, const char *text)
-{
-    size_t n = strlen(text);
-    const char *end;
-    char *value, why[256];
-    uint64_t number;
-
-    if (*text == '"') {
-        end = strchr(++text, '"');
-        if (!end || end[1 + strspn(end + 1, " \t")])
-            return NULL;
-        n = (size_t)(end - text);
-    }
-    value = hf_asprintf("%.*s", (int)n, text);
-    if (hf_setting_check(s, value, &number, why, sizeof why))
-        return value;
-    hf_free(value);
-    return NULL;
-}
-
 /* ---- lines -------------------------------------------------------------------------------------------- */
 
 struct reading {
     struct hf_config *config;
     const char *path;
     unsigned line;
-    unsigned n_user_lines; /* of config->users */
-    bool is_redis_quoting;
+    unsigned n_user_lines;  /* of config->users */
     hf_config_visit *visit; /* if set, it receives the lines instead of `config` */
     void *data;
 };
@@ -94,20 +66,6 @@ static void visit_line(const struct reading *r, const char *name, const char *te
 {
     if (r->visit)
         r->visit(r->data, &(struct hf_config_line){.name = name, .value = "", .text = text, .is_additive = true});
-}
-
-/* A reading of a value for a message. Of a secret only how long it is. */
-static void describe(const struct hf_setting *s, const char *value, char *out, size_t cap)
-{
-    struct hf_buf text = {0};
-
-    if (hf_setting_is_secret(s, hf_slice_str(value))) {
-        snprintf(out, cap, "%zu characters", strlen(value));
-        return;
-    }
-    hf_setting_quote(value, &text);
-    snprintf(out, cap, "%.*s", (int)(text.len < 80 ? text.len : 80), (const char *)text.data);
-    hf_buf_free(&text);
 }
 
 /* `rest` must be the end of a C string. */
@@ -152,31 +110,14 @@ static bool load_value(struct reading *r, const char *name, const char *text, ch
     const struct hf_setting *s = hf_setting_find_any(name, strlen(name), &unit);
     struct hf_buf value = {0};
     bool ok = read_value(s, text, &value, err, err_size);
-    char *earlier = r->is_redis_quoting ? NULL : earlier_value(s, text);
-    char origin[PATH_MAX + 16], was[96], is[96];
+    char origin[PATH_MAX + 16];
 
-    if (!ok && earlier && *earlier) {
-        size_t n = strlen(err);
-
-        describe(s, earlier, was, sizeof was);
-        snprintf(err + n, err_size - n, " (releases up to 0.1 read the rest of the line as the value, %s)", was);
-    } else if (ok && earlier && strcmp(earlier, (const char *)value.data) != 0) {
-        describe(s, earlier, was, sizeof was);
-        describe(s, (const char *)value.data, is, sizeof is);
-        snprintf(
-            err, err_size,
-            "%s: quotes and backslashes are ambiguous: releases up to 0.1 kept them in the value (%s), but Redis "
-            "interprets them (%s). Add the line `quoting redis` above this one and quote the value as in redis.conf",
-            s->name, was, is);
-        ok = false;
-    }
     if (ok && r->visit && s->scope != REPLICATED) {
         ok = hf_config_visit_value(name, (const char *)value.data, r->visit, r->data, err, err_size);
     } else if (ok) {
         snprintf(origin, sizeof origin, "%s:%u", r->path, r->line);
         ok = hf_setting_give(r->config, s, unit, (const char *)value.data, origin, err, err_size);
     }
-    hf_free(earlier);
     hf_buf_free(&value);
     return ok;
 }
@@ -211,13 +152,12 @@ static bool load_user(struct reading *r, struct hf_slice text, char *err, size_t
     return word == HF_WORD_NONE;
 }
 
-static bool load_quoting(struct reading *r, const char *text, char *err, size_t err_size)
+static bool load_quoting(const char *text, char *err, size_t err_size)
 {
     if (strcmp(text, "redis") != 0) {
         snprintf(err, err_size, "quoting must be redis");
         return false;
     }
-    r->is_redis_quoting = true;
     return true;
 }
 
@@ -248,7 +188,7 @@ static bool load_line(struct reading *r, const char *line, char *err, size_t err
     else if (strcasecmp(word, "user") == 0)
         ok = load_user(r, hf_slice_str(rest), err, err_size);
     else if (strcasecmp(word, "quoting") == 0)
-        ok = load_quoting(r, rest, err, err_size);
+        ok = load_quoting(rest, err, err_size);
     else if (word[n] && hf_setting_find_any(word, n, &unit)) /* what follows may be a password */
         snprintf(err, err_size, "%.*s must be followed by a space and its value, not by '=' or another separator",
                  (int)n, word);

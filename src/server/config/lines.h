@@ -9,7 +9,7 @@
 struct hf_config_line {
     const char *name;  /* the setting's own name, or "user"; static. NULL for a comment */
     const char *value; /* without quotes; "" for a user or a comment */
-    const char *text;  /* the line as it must be written after `quoting redis`, without its end */
+    const char *text;  /* the line as it must be written, without its end */
     bool is_listen, is_address, is_secret;
     bool is_additive;   /* further lines of this name add to it, and do not replace it */
     bool is_replicated; /* only CONFIG SET can change it, so a file cannot contain it */

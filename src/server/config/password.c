@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "base/util.h"
 #include "config/table.h"
-#include "entry/entry.h"
 
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -61,48 +60,13 @@ bool hf_config_takes_password(const struct hf_config *c, struct hf_slice passwor
     return is_own || is_clusters || !hf_config_wants_password(c);
 }
 
-uint32_t hf_config_replicated_value(struct hf_slice name, struct hf_slice value, struct hf_buf *out)
+void hf_config_replicated_value(struct hf_slice name, struct hf_slice value, struct hf_buf *out)
 {
     char digest[DIGEST_CHARS + 1];
 
-    if (!hf_slice_is(name, "cluster-requirepass")) {
-        hf_buf_put(out, value.ptr, value.len);
-        if (hf_slice_is(name, "disk-reserve-for-keys") || hf_slice_is(name, "sql-max-bytes") ||
-            hf_slice_is(name, "topic-max-bytes") || hf_slice_is(name, "topic-total-max-bytes"))
-            return HF_LEVEL_QUOTAS;
-        for (unsigned i = HF_DEFAULT_TRANSACTION_TIMEOUT; i < HF_DEFAULTS; i++)
-            if (hf_slice_is(name, hf_defaults[i].name))
-                return HF_LEVEL_DEFAULTS;
-        if (name.len > 6 && hf_slice_is(hf_slice(name.ptr, 6), "topic-"))
-            return HF_LEVEL_TOPICS;
-        if (hf_slice_is(name, "kafka-spread-consumers"))
-            return HF_LEVEL_DEFAULTS;
-        if (hf_slice_is(name, "cross-slot"))
-            return HF_LEVEL_RELAY;
-        if (hf_slice_is(name, "sql-begin"))
-            return HF_LEVEL_DEFERRED;
-        if (name.len > 4 && hf_slice_is(hf_slice(name.ptr, 4), "sql-"))
-            return HF_LEVEL_SQL;
-        if (name.len >= 7 && hf_slice_is(hf_slice(name.ptr, 7), "archive"))
-            return HF_LEVEL_ARCHIVE;
-        if (hf_setting_is_of_eviction(hf_setting_find((const char *)name.ptr, name.len)))
-            return HF_LEVEL_EVICTION;
-        if (hf_slice_is(name, "leader-zones") || hf_slice_is(name, "spare-after"))
-            return HF_LEVEL_ZONES;
-        if (hf_slice_is(name, "apply-memory"))
-            return HF_LEVEL_BUDGET;
-        if (hf_slice_is(name, "apply-steps"))
-            return HF_LEVEL_WORK;
-        if (hf_slice_is(name, "shard-rules"))
-            return HF_LEVEL_UNTAGGED;
-        if (hf_slice_is(name, "script-memory"))
-            return HF_LEVEL_LONG_SCRIPTS;
-        return hf_slice_is(name, "script-steps") ? HF_LEVEL_SCRIPTS : HF_LEVEL_SETTINGS;
-    }
-    if (value.len > 0 && !is_digest(value)) {
+    if (hf_slice_is(name, "cluster-requirepass") && value.len > 0 && !is_digest(value)) {
         write_digest(value, digest);
         value = hf_slice_str(digest);
     }
     hf_buf_put(out, value.ptr, value.len);
-    return HF_LEVEL_PASSWORD;
 }

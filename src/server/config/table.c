@@ -437,9 +437,5 @@ const struct hf_setting hf_settings_table[] = {
      "at most a quarter of state-memory"},
     {"topic-block-bytes", BYTES, AT(topic_block_bytes), "256kb", KB, 16 * MB, REPLICATED, NULL, NULL, NULL,
      "amount of new records at which a partition moves them from the database to its segment file"},
-    {"store-cache-bytes", BYTES, AT(cache_bytes), "0", 0, 1024 * GB, FIXED, NULL, NULL, "Deprecated",
-     "replaced by state-memory. If this or store-dirty-bytes is set and state-memory is not, their sum is used as "
-     "state-memory, with defaults of 32mb and 16mb"},
-    {"store-dirty-bytes", BYTES, AT(dirty_bytes), "0", 0, 64 * GB, FIXED, NULL, NULL, NULL, "see store-cache-bytes"},
 };
 const size_t hf_n_settings = sizeof hf_settings_table / sizeof hf_settings_table[0];

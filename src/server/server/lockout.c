@@ -4,14 +4,13 @@
 
 #include "base/address.h"
 #include "datadir/identity.h"
+#include "entry/level.h"
 #include "tls/probe.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #define ANSWER_S 3u
-/* The feature level of release 0.6.0, the last one without protected mode. */
-#define OPEN_LEVEL 8u
 
 #define SET_PASSWORD "Give the clients a password, and set it with CONFIG SET cluster-requirepass"
 #define STRANGERS    "that connect from other machines without a password or a certificate"
@@ -124,12 +123,13 @@ static const char *find_lockout(const struct hf_config *c, const struct finding 
     return NULL;
 }
 
+/* Protected mode came with the release of that level. */
 static bool is_before_upgrade(const struct hf_config *c, struct hf_fs *fs)
 {
     struct hf_identity id;
     char why[256];
 
-    return hf_identity_load(fs, c->dir, &id, why, sizeof why) == 0 && id.level != 0 && id.level <= OPEN_LEVEL;
+    return hf_identity_load(fs, c->dir, &id, why, sizeof why) == 0 && id.level != 0 && id.level < HF_LEVEL_ONE_PASSWORD;
 }
 
 static void warn(const struct hf_config *c, const struct finding *all, bool is_upgrade)

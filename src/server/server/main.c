@@ -10,6 +10,7 @@
 #include "cipher/cipher.h"
 #include "command/secret.h"
 #include "config/conceal.h"
+#include "datadir/hold.h"
 #include "datadir/ownership.h"
 #include "server/lockout.h"
 #include "server/memory.h"
@@ -70,6 +71,8 @@ static int check_only(struct hf_server *s)
         if (rc == 0 && !(hf_certificates_check(env, &certificates, why, sizeof why) &&
                          check_archive_keys(c, why, sizeof why) && check_texts(c, env->fs, why, sizeof why)))
             rc = HF_E_INVALID;
+        if (rc == 0)
+            rc = hf_hold_check(env->fs, c->dir, why, sizeof why);
         if (rc == 0 && (hf_peer_port_check(c, why, sizeof why) < 0 || !hf_lockout_check(c, env->fs, why, sizeof why)))
             rc = HF_E_INVALID;
         hf_uv_env_close(env);

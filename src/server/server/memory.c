@@ -79,15 +79,12 @@ struct hf_buffer_limits hf_memory_for_buffers(uint64_t there)
                                      .watch_history_bytes = hf_min_u64(there / 64, 32 * MIB)};
 }
 
-uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t cache_bytes, uint64_t dirty_bytes, uint64_t there,
-                             uint64_t processes)
+uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t there, uint64_t processes)
 {
     uint64_t share = (there / 8 < 64 * MIB ? 64 * MIB : there / 8) / processes;
 
     if (state_memory != 0)
         return state_memory < MIB ? MIB : state_memory;
-    if (cache_bytes != 0 || dirty_bytes != 0)
-        return (cache_bytes ? cache_bytes : 32 * MIB) + (dirty_bytes ? dirty_bytes : 16 * MIB);
     return share < DIVIDED_BYTES_MIN ? DIVIDED_BYTES_MIN : share;
 }
 

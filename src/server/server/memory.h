@@ -16,10 +16,9 @@ uint64_t hf_memory_there(uint64_t processes);
 uint64_t hf_memory_for_replies(uint64_t clients_bytes, uint64_t there);
 /* The limits of SQL, with a share of the available memory if sql-total-memory is not set. */
 struct hf_sql_limits hf_memory_for_sql(struct hf_sql_limits settings, uint64_t there);
-/* The budget of the state: the setting state-memory, else the sum of the two settings that it replaced, else a share of
+/* The budget of the state: the setting state-memory,  else a share of
  * the available memory, which is divided among the machine's `processes`. 0 means that a setting is not set. */
-uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t cache_bytes, uint64_t dirty_bytes, uint64_t there,
-                             uint64_t processes);
+uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t there, uint64_t processes);
 
 /* Memory beyond this enlarges only the cache of the default budget, because larger generations would slow a start. */
 #define HF_MEMORY_FOR_CHANGES_MAX (UINT64_C(10) << 30)

@@ -49,7 +49,6 @@ static void set_net_limits(const struct hf_config *c, struct hf_net_config *net)
     net->pubsub_lasting_ms = pubsub->soft_s * 1000;
     net->idle_timeout_ms = c->timeout_s * 1000;
     net->no_leader_disconnect_ms = c->no_leader_disconnect_s * 1000;
-    net->is_bulk_default = hf_config_is_default(c, "proto-max-bulk-len");
     net->limits.bulk_bytes_max = c->bulk_bytes_max;
     net->limits.query_bytes_max = c->query_bytes_max;
     net->limits.args_max = (uint32_t)c->args_max;
@@ -369,10 +368,10 @@ static bool settings_set(void *data, struct hf_slice name, struct hf_slice value
     return true;
 }
 
-static uint32_t settings_replicated(void *data, struct hf_slice name, struct hf_slice value, struct hf_buf *out)
+static void settings_replicated(void *data, struct hf_slice name, struct hf_slice value, struct hf_buf *out)
 {
     (void)data;
-    return hf_config_replicated_value(name, value, out);
+    hf_config_replicated_value(name, value, out);
 }
 
 static const char *settings_startup_value(void *data, const struct hf_default *d)

@@ -139,10 +139,9 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
 {
     const struct hf_config *c = &s->config;
     uint64_t there = hf_memory_there(c->processes);
-    uint64_t state_memory = hf_memory_for_state(c->state_memory, c->cache_bytes, c->dirty_bytes, there,
-                                                c->memory_shares > c->processes ? c->memory_shares : c->processes);
-    uint64_t limited = hf_memory_for_state(c->state_memory, c->cache_bytes, c->dirty_bytes,
-                                           hf_min_u64(there, HF_MEMORY_FOR_CHANGES_MAX), c->processes);
+    uint64_t state_memory =
+        hf_memory_for_state(c->state_memory, there, c->memory_shares > c->processes ? c->memory_shares : c->processes);
+    uint64_t limited = hf_memory_for_state(c->state_memory, hf_min_u64(there, HF_MEMORY_FOR_CHANGES_MAX), c->processes);
     uint64_t page_cache_bytes = hf_config_is_default(c, "store-page-cache-bytes")
                                     ? hf_memory_for_page_cache(state_memory, c->page_cache_bytes)
                                     : c->page_cache_bytes;

@@ -91,7 +91,7 @@ struct hf_archiver_findings {
     uint64_t heads_sum; /* of the times of all their heads; 0 = unknown. It is not sent */
 };
 
-/* What the leader derives from its findings. It has a note of its own, which releases before 0.6.0 ignore. */
+/* What the leader derives from its findings. It has a note of its own. */
 struct hf_archiver_outlook {
     uint64_t replay_bytes, replay_limit; /* of the log after the newest base; more than the limit starts a base */
     int64_t rival_ms;                    /* when it last saw that another cluster had written its history; 0 = never */

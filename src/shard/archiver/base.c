@@ -3,7 +3,7 @@
  *
  * A base is taken when the end of the log is not restorable (at first, after a gap, or because objects were lost), when
  * the last one is older than archive-base-interval or followed by a long log, and on request. It has all blocks of
- * topics, including those in the tier, which deletes its objects independently. From feature level 6 on, bases share
+ * topics, including those in the tier, which deletes its objects independently. Bases share
  * them (segments.h); before, they follow the database in the parts. The manifest is written once the log has reached
  * the index of the base. */
 #include "archiver/internal.h"
@@ -113,7 +113,6 @@ struct bases {
     struct hf_snapshot_read read;
     struct hf_slice part; /* the reader's */
     struct segments *segments;
-    bool shares_segments;
     struct hf_state_read look;
     struct hf_slice look_word;
     struct hf_backoff backoff;
@@ -451,7 +450,6 @@ static void describe_base(struct bases *b)
     struct hf_consensus_status status;
 
     hf_consensus_status(a->parts.consensus, &status);
-    b->shares_segments = info->level >= HF_LEVEL_STORES;
     b->base = (struct hf_archive_base){.index = info->index,
                                        .id = archiver_base_id(a->led_term, wall_ms),
                                        .term = info->term,
@@ -459,7 +457,6 @@ static void describe_base(struct bases *b)
                                        .node_id = status.node_id,
                                        .time_ms = wall_ms - (int64_t)hf_snapshot_reader_age_ms(b->reader),
                                        .database_bytes = info->bytes,
-                                       .record_bytes = b->shares_segments ? 0 : blocks.bytes,
                                        .records = blocks.are_any ? HF_BACKUP_ALL_RECORDS : HF_BACKUP_UNSPECIFIED};
     memcpy(b->base.digest, info->digest, sizeof b->base.digest);
     memcpy(b->base.history_hash, info->history, sizeof b->base.history_hash);
@@ -505,8 +502,7 @@ static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_sna
     describe_base(b);
     b->read.offset = 0;
     b->read.n = PART_BYTES;
-    b->archiver->progress.base_total_bytes =
-        b->base.database_bytes + (b->shares_segments ? archiver_segments_new_bytes(b->segments) : b->base.record_bytes);
+    b->archiver->progress.base_total_bytes = b->base.database_bytes + archiver_segments_new_bytes(b->segments);
     HF_LOG_INFO("archive", "base backup started", "index=%" PRIu64 " bytes=%" PRIu64, b->base.index,
                 b->archiver->progress.base_total_bytes);
     go_to(b, READING);
@@ -514,7 +510,7 @@ static void on_copied(struct hf_snapshot_request *request, int rc, struct hf_sna
 
 static bool is_at_segments(const struct bases *b)
 {
-    return b->shares_segments && b->read.offset >= b->base.database_bytes;
+    return b->read.offset >= b->base.database_bytes;
 }
 
 /* Chooses the step after a part or a segment. */
@@ -523,7 +519,7 @@ static void go_on(struct bases *b)
     uint64_t offset, n;
 
     if (!is_at_segments(b)) {
-        go_to(b, b->read.offset < b->base.database_bytes + b->base.record_bytes ? READING : AWAITING_LOG);
+        go_to(b, READING);
     } else if (archiver_segments_next_read(b->segments, &offset, &n)) {
         b->read.offset = b->base.database_bytes + offset;
         b->read.n = n < PART_BYTES ? (size_t)n : PART_BYTES;

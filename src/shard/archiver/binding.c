@@ -1,9 +1,9 @@
-/* binding.c: the endpoint and the encryption that belong to the archive (HF_LEVEL_STORES). They are settings of each
+/* binding.c: the endpoint and the encryption that belong to the archive. They are settings of each
  * node, so a node whose settings differ would write to another store, or without encryption. It refuses the archive.
  *
  * Two replicated settings record them. Their lines are:
  *
- *   config.archive   URL, ENDPOINT, KEY, INDEX   of the node that ran CONFIG SET. Before this level, only the URL
+ *   config.archive   URL, ENDPOINT, KEY, INDEX   of the node that ran CONFIG SET. Release 0.3.0 stored only the URL
  *   archive.store    the same, and then the whole value of config.archive that it amends
  *
  * The leader writes the second for an archive that has only a URL, and after a rotation of the keys. It counts only
@@ -60,8 +60,6 @@ char *hf_archiver_setting_for(struct hf_archiver *a, const char *url)
 {
     struct binding own = own_binding(a, url);
 
-    if (hf_state_level(a->parts.state) < HF_LEVEL_STORES)
-        return hf_strdup(url);
     return hf_asprintf("%s\n%s\n%s\n%" PRIu64, url, own.endpoint, own.key_id, hf_state_applied_index(a->parts.state));
 }
 
@@ -180,7 +178,6 @@ void archiver_binding_tick(struct hf_archiver *a)
                       archiver_upload_index(a->upload) != 0 && !archiver_upload_is_failing(a->upload);
     const char *key_id = a->config.keys ? hf_keys_id(a->config.keys) : "";
 
-    if (is_writing && hf_state_level(a->parts.state) >= HF_LEVEL_STORES &&
-        (!a->binding.is_recorded || strcmp(a->binding.key_id, key_id) != 0))
+    if (is_writing && (!a->binding.is_recorded || strcmp(a->binding.key_id, key_id) != 0))
         amend(a);
 }

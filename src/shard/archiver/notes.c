@@ -3,7 +3,7 @@
  *
  *   PROGRESS  from the leader, each second: the fields of hf_archiver_progress as u64, u64 index up to which the
  *             followers should write (0 = none), and the errors of the log, the bases and the pruning as strings.
- *             From feature level 6 on, the fields of hf_archiver_findings follow as u64 and strings.
+ *             The fields of hf_archiver_findings follow as u64 and strings.
  *             With several shards, u32 CRC-32C of the whole setting and the summary (report.h) follow
  *   JOURNAL   from a follower, each second: u64 first index of its journal, u64 index for which it waits
  *   REQUEST   from a follower: u64 id, u64 kind
@@ -87,13 +87,11 @@ static void send_progress(struct hf_archiver *a)
     hf_buf_put_u64(&note, a->delegated_index);
     for (unsigned i = 0; i < ACTIVITY_CHECK; i++)
         hf_buf_put_slice(&note, hf_slice_str(a->errors[i]));
-    if (hf_state_level(a->parts.state) >= HF_LEVEL_STORES) {
-        hf_buf_put_u64(&note, a->findings.n_lost);
-        hf_buf_put_slice(&note, hf_slice_str(a->findings.lost));
-        hf_buf_put_u64(&note, a->findings.n_others);
-        hf_buf_put_slice(&note, hf_slice_str(a->findings.others));
-        archiver_shard_put_note(a, &note);
-    }
+    hf_buf_put_u64(&note, a->findings.n_lost);
+    hf_buf_put_slice(&note, hf_slice_str(a->findings.lost));
+    hf_buf_put_u64(&note, a->findings.n_others);
+    hf_buf_put_slice(&note, hf_slice_str(a->findings.others));
+    archiver_shard_put_note(a, &note);
     send_to_all(a, &note);
     hf_buf_free(&note);
 }

@@ -2,7 +2,7 @@
  * HF.ARCHIVE SYNC and BASE:
  *
  *   asking    polls all shards. The round ends here if none has an entry after the last point, or one is not ready
- *   pausing   holds the writes of all shards (distributor/holder.h), or logs `pause`
+ *   pausing   holds the writes of all shards (distributor/holder.h)
  *   resuming  logs `resume`
  *   flushing  polls again. Each shard writes its log, and reports the index of its `resume`
  *   storing   writes the point, once every history can restore it (R346)
@@ -21,11 +21,10 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define WAIT_MS    10000u /* of SYNC and BASE */
-#define POLL_MS    12000u /* longer than a shard waits for its upload */
-#define RETRY_MS   1000u  /* between rounds while something is pending, unless the interval is shorter */
-#define HURRY_MS   100u   /* likewise, while a client waits */
-#define STALLED_MS 500u   /* a shard that lags this much in the common log would void a `pause` */
+#define WAIT_MS  10000u /* of SYNC and BASE */
+#define POLL_MS  12000u /* longer than a shard waits for its upload */
+#define RETRY_MS 1000u  /* between rounds while something is pending, unless the interval is shorter */
+#define HURRY_MS 100u   /* likewise, while a client waits */
 /* A void point can have delayed all writes by a second, so the pause before the next one doubles. */
 #define VOID_MS_MIN 1000u
 #define VOID_MS_MAX 30000u
@@ -530,19 +529,18 @@ static bool take_indexes(struct points *p)
     return true;
 }
 
-static void log_step(struct points *p, enum step step, hf_call_cb *cb)
+static void log_resume(struct points *p, hf_call_cb *cb)
 {
     char id[24], n_shards[24];
-    struct hf_slice words[] = {hf_slice_str(step == PAUSING ? HF_COMMAND_POINT_PAUSE : HF_COMMAND_POINT_RESUME),
-                               hf_slice(id, hf_format_int64(id, (int64_t)p->id)),
+    struct hf_slice words[] = {hf_slice_str(HF_COMMAND_POINT_RESUME), hf_slice(id, hf_format_int64(id, (int64_t)p->id)),
                                hf_slice(n_shards, hf_format_int64(n_shards, p->n_polled))};
 
-    p->step = step;
+    p->step = RESUMING;
     hf_lane_call(open_lane(p, 0), &p->logging, &(struct hf_call_spec){.words = {words, 3}, .cb = cb, .data = p});
 }
 
 /* Returns false after ending the round. */
-static bool check_step(struct points *p, struct hf_slice error, bool has_paused)
+static bool check_step(struct points *p, struct hf_slice error)
 {
     if (error.len == 0 && (p->step == PAUSING || !p->is_obsolete))
         return true;
@@ -552,8 +550,7 @@ static bool check_step(struct points *p, struct hf_slice error, bool has_paused)
         schedule(p, 0);
         return false;
     }
-    if (has_paused)
-        note_void(p);
+    note_void(p);
     concludef(p, "the last one has failed: %.*s", (int)error.len, (const char *)error.ptr);
     return false;
 }
@@ -563,7 +560,7 @@ static void on_resumed(void *data, struct hf_dispatch_req *req)
     struct points *p = data;
 
     hf_histogram_record(p->pause_time, (p->env->boot_ns(p->env) - p->paused_ns) / 1000);
-    if (check_step(p, hf_value_error(hf_dispatch_reply(req)), true))
+    if (check_step(p, hf_value_error(hf_dispatch_reply(req))))
         poll_shards(p, FLUSHING, CALL_FLUSH);
 }
 
@@ -580,18 +577,12 @@ static void resume_writes(struct points *p)
         memcpy(c->stored.shards[id].history, p->reports[id].history, HF_ARCHIVE_HISTORY_SIZE);
         c->run_indexes[id] = p->reports[id].run_index;
     }
-    log_step(p, RESUMING, on_resumed);
-}
-
-static void on_paused(void *data, struct hf_dispatch_req *req)
-{
-    if (check_step(data, hf_value_error(hf_dispatch_reply(req)), req->outcome != HF_OUTCOME_REPLIED))
-        resume_writes(data);
+    log_resume(p, on_resumed);
 }
 
 static void on_held(void *data, struct hf_slice error)
 {
-    if (check_step(data, error, true))
+    if (check_step(data, error))
         resume_writes(data);
 }
 
@@ -606,20 +597,12 @@ static uint64_t next_id(const struct points *p)
 static void pause_writes(struct points *p)
 {
     struct hf_hold hold = {.id = next_id(p), .n_shards = p->n_polled, .cb = on_held, .data = p};
-    bool is_holding = hf_holder_begin(p->holder, &hold);
 
-    for (uint32_t id = 1; id < p->n_polled && !is_holding; id++) {
-        if (hf_distributor_stalled_ms(p->a->parts.distributor, id) >= STALLED_MS) {
-            concludef(p, "shard %" PRIu32 " lags in the common log", id);
-            return;
-        }
-    }
+    hf_holder_begin(p->holder, &hold);
     p->id = hold.id;
     p->m.pause_due_ms = p->began_ms + p->a->policy.interval_ms;
     p->paused_ns = p->env->boot_ns(p->env);
     p->step = PAUSING;
-    if (!is_holding)
-        log_step(p, PAUSING, on_paused);
 }
 
 /* ---- rounds ---------------------------------------------------------------------------------------- */

@@ -69,7 +69,7 @@ bool archiver_report_read(struct hf_reader *in, struct report *out)
     read_text(in, out->error, sizeof out->error);
     if (!read_history(in, out->history))
         return false;
-    out->replay_bytes = hf_reader_left(in) != 0 ? hf_read_u64(in) : 0; /* releases before 0.6.0 omit it */
+    out->replay_bytes = hf_read_u64(in);
     return !in->failed;
 }
 
@@ -99,7 +99,7 @@ bool archiver_summary_read(struct hf_reader *in, struct hf_archiver_summary *out
         if (!read_history(in, s->history) || s->condition >= HF_ARCHIVER_CONDITIONS)
             return false;
     }
-    for (uint64_t i = 0, n = hf_reader_left(in) != 0 ? out->n_shards : 0; i < n; i++)
+    for (uint64_t i = 0; i < out->n_shards; i++)
         out->shards[i].replay_bytes = hf_read_u64(in);
     return !in->failed;
 }

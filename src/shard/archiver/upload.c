@@ -659,11 +659,9 @@ static void on_written(struct hf_job *job)
     archiver_review(a);
 }
 
-/* Followers of earlier releases report an error if the head is older than a minute. */
 static bool is_cluster_idle(const struct upload *u)
 {
-    return leads(u) && u->gate_ms != 0 && u->n_items == 0 && u->has_head && u->head.sequence == u->last.sequence &&
-           hf_state_level(u->a->parts.state) >= HF_LEVEL_STORES;
+    return leads(u) && u->gate_ms != 0 && u->n_items == 0 && u->has_head && u->head.sequence == u->last.sequence;
 }
 
 static bool is_check_due(const struct upload *u)

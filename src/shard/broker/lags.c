@@ -249,7 +249,7 @@ static void on_stepped(void *data, bool is_valid)
         (void)hf_read_slice(&in);
         list_topics(hf_reader(hf_read_slice(&in)), &topics);
     }
-    hf_recent_follow(l->recent, l->n_remote != 0 && hf_state_level(l->parts->state) >= HF_LEVEL_TENANTS);
+    hf_recent_follow(l->recent, l->n_remote != 0);
     if (!is_valid)
         hf_duty_done(&l->duty, INTERVAL_MS);
     else if (topics.len == 0)

@@ -14,7 +14,7 @@ typedef void hf_recent_cb(void *data, struct hf_slice topic);
 struct hf_recent *hf_recent_open(struct hf_broker *b, hf_recent_cb *cb, void *data);
 /* Records a change in this shard. */
 void hf_recent_record(struct hf_recent *r, struct hf_slice topic);
-/* Starts or suspends the reports in this term. They need HF_LEVEL_TENANTS. */
+/* Starts or suspends the reports in this term. */
 void hf_recent_follow(struct hf_recent *r, bool is_enabled);
 /* Returns whether this is the node's own shard, or one whose changes are reported. */
 bool hf_recent_covers(const struct hf_recent *r, uint32_t shard);

@@ -358,11 +358,10 @@ static bool give_up_first(struct hf_dispatcher *d, struct hf_lane *lane)
     req->detail = req->missing_level;
     if (req->missing_level == 0)
         hf_dispatch_fail(req, HF_CAUSE_LEADER_TIMEOUT);
-    else if (hf_dispatcher_unready(d) & HF_UNREADY_BEHIND)
+    else if (req->missing_level <= HF_LEVEL_FLOOR || hf_dispatcher_unready(d) & HF_UNREADY_BEHIND)
         hf_dispatch_fail(req, HF_CAUSE_LOADING);
     else
-        hf_dispatch_fail(req, req->missing_level > hf_level_automatic(hf_dispatch_level(d)) ? HF_CAUSE_HELD
-                                                                                            : HF_CAUSE_LEVEL);
+        hf_dispatch_fail(req, HF_CAUSE_HELD);
     return true;
 }
 
@@ -720,11 +719,6 @@ void hf_lane_set_ready_cb(struct hf_lane *lane, void (*on_ready)(void *data), vo
 uint64_t hf_lane_token(const struct hf_lane *lane)
 {
     return lane->token;
-}
-
-bool hf_lane_is_token_known(const struct hf_lane *lane)
-{
-    return !lane->is_token_behind;
 }
 
 /* ---- life --------------------------------------------------------------------------------------------- */

@@ -149,8 +149,7 @@ enum hf_doubt {
     HF_DOUBT_REPLY,       /* the reply was discarded for its size, or is unreadable */
     HF_DOUBT_UNCOMMITTED, /* this node has proposed it, and could not follow its entry */
     HF_DOUBT_STOPPING,
-    HF_DOUBT_LEVEL, /* it was forwarded below HF_LEVEL_MARKS */
-    HF_DOUBT_SHARD, /* another shard has not confirmed it, or is below HF_LEVEL_MARKS */
+    HF_DOUBT_SHARD, /* another shard has not confirmed it */
     HF_DOUBT_BLOCKING,
     HF_DOUBTS
 };
@@ -365,9 +364,6 @@ bool hf_lane_is_full(const struct hf_lane *lane);
 void hf_lane_set_ready_cb(struct hf_lane *lane, void (*on_ready)(void *data), void *data);
 /* Returns the greatest log index that a reply of this lane reflects. */
 uint64_t hf_lane_token(const struct hf_lane *lane);
-/* Returns false if the token lacks a reply from a leader below feature level 3, which reports no indexes. The next
- * linearizable read at a higher level corrects the token. */
-bool hf_lane_is_token_known(const struct hf_lane *lane);
 
 /* Returns an hf_malloc block that has a request, then `extra` zeroed bytes, and a copy of the words. */
 struct hf_dispatch_req *hf_dispatch_new_request(const struct hf_command *command, const struct hf_args *words,

@@ -143,7 +143,6 @@ struct hf_lane {
     uint64_t late_turn;              /* the await_turn in which one of its reads timed out */
     uint32_t n_awaiting;             /* its reads in the dispatcher's `awaiting` */
     uint64_t token;                  /* the greatest index that a reply reflects */
-    bool is_token_behind;            /* the index of some reply is unknown */
     struct hf_dispatch_req *ticking; /* a read that waits for log time or for memory; nothing starts meanwhile */
     struct hf_fair_node in_replies;  /* in the latter case */
     struct req_list held;            /* later reads that have run already, and run again after it */
@@ -541,8 +540,6 @@ uint64_t hf_dispatch_sql_writer(const struct hf_dispatch_req *req);
 void hf_dispatch_on_copy_step(struct hf_propose_req *op, enum hf_fate fate, struct hf_slice reply);
 /* Continues the paused copies, or ends them if the dispatcher is stopped. */
 void hf_dispatch_resume_copies(struct hf_dispatcher *d);
-/* The feature level that a READ with HF_CMD_SQL needs. */
-uint32_t hf_dispatch_sql_level(const struct hf_dispatch_req *req);
 /* Reports whether a new SQL.RUN starts as a READ because its BEGIN is deferred. */
 bool hf_dispatch_defers_sql(const struct hf_dispatch_req *req);
 /* On the leader: turns SQL.RUN into a READ if its transaction has released the writer. */
@@ -670,7 +667,7 @@ bool hf_dispatch_is_barred(struct hf_dispatcher *d);
 /* An HF_CMD_RIGHTS command has been proposed; it has ended. */
 void hf_dispatch_begin_change(struct hf_dispatcher *d, const struct hf_dispatch_req *req);
 void hf_dispatch_end_change(struct hf_dispatcher *d, const struct hf_dispatch_req *req, enum hf_fate fate);
-/* Returns the sender of a write, for hf_senders_add. Below HF_LEVEL_ARCHIVE it is unknown. */
+/* Returns the sender of a write, for hf_senders_add. */
 struct hf_slice hf_dispatch_sender(const struct hf_dispatch_req *req);
 /* Sets the user of a request for another node. */
 void hf_dispatch_name_user(const struct hf_dispatch_req *req, struct hf_request *out);

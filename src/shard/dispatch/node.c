@@ -46,9 +46,6 @@ static void on_answer(struct hf_proxy_call *call, enum hf_proxy_fate fate, struc
 
         if (fate != HF_PROXY_ANSWERED || !hf_reply_is_valid(reply))
             hf_reply_errorf(out, "ERR the connection to node %s was lost before its reply arrived", a->name);
-        else if (call->outcome == HF_OUTCOME_UNSUPPORTED)
-            hf_reply_errorf(
-                out, "ERR node %s runs a release that does not support HF.NODE; upgrade it, or connect to it", a->name);
         else
             hf_buf_put(&out->buf, reply.ptr, reply.len);
         end_ask(a);

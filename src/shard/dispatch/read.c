@@ -45,6 +45,7 @@
 #include "base/util.h"
 #include "command/status.h"
 #include "dispatch/wait.h"
+#include "entry/level.h"
 #include "pipeline/pipeline.h"
 #include "script/cache.h"
 #include "sql/pages.h"
@@ -342,8 +343,6 @@ static void on_read(struct hf_state_read *read)
     req->index = lane->kind == KIND_LOCAL && lane->node_id == LOCAL_NOGATE ? 0 : index;
     if (hf_dispatch_wait_to_read(req))
         return;
-    if (lane->kind == KIND_READ || lane->kind == KIND_INDEXED)
-        lane->is_token_behind = false;
     if (hf_dispatch_is_of_topics(req) && hf_dispatch_wait_for_topic(req))
         return;
     if (req->command->flags & HF_CMD_NOGATE && !lane->is_closed && hf_dispatch_call_hook(req))
@@ -412,8 +411,6 @@ void hf_dispatch_end_sql_read(struct hf_dispatch_req *req, enum hf_sql_read_end 
             hf_dispatch_refuse_read(req);
             return;
         }
-        if (lane->kind == KIND_READ || lane->kind == KIND_INDEXED)
-            lane->is_token_behind = false;
         hf_dispatch_landed(req);
         hf_dispatch_finish(req, req->outcome == HF_OUTCOME_REPLIED ? END_RAN : END_REJECTED);
         return;
@@ -736,7 +733,7 @@ static enum hf_wait start_linearizable(struct hf_dispatcher *d, struct hf_lane *
     leader = hf_consensus_leader(d->consensus);
     if (leader == 0)
         return WAIT_LEADER;
-    if (req->is_for_leader || d->is_bypassing || hf_state_level(d->state) < HF_LEVEL_READS ||
+    if (req->is_for_leader || d->is_bypassing || !hf_level_is_served(hf_state_level(d->state)) ||
         (lane->n_in_flight > 0 && lane->kind == KIND_FORWARDED)) {
         if (req->writer && is_sql(d, req))
             d->sql.forward(d->sql.data, req);
@@ -859,9 +856,8 @@ enum hf_wait hf_dispatch_start_read(struct hf_dispatcher *d, struct hf_lane *lan
         return hf_dispatch_start_ask(d, lane, req, leads, term);
     if (req->command->flags & HF_CMD_NOGATE)
         return start_here(d, lane, req, LOCAL_NOGATE, 0);
-    if (req->is_for_leader || d->is_bypassing || hf_state_level(d->state) < HF_LEVEL_READS ||
-        (level == HF_READ_SESSION && (lane->is_token_behind || has_no_tokens(d, req))) ||
-        may_users_be_old(d, req, leads))
+    if (req->is_for_leader || d->is_bypassing || !hf_level_is_served(hf_state_level(d->state)) ||
+        (level == HF_READ_SESSION && has_no_tokens(d, req)) || may_users_be_old(d, req, leads))
         level = HF_READ_LINEARIZABLE;
     if (level != HF_READ_LINEARIZABLE && depends_on_users(d, req, leads))
         renew_ahead(d, d->config.users_age_ms);

@@ -197,11 +197,8 @@ static void take_tell(void *state, uint64_t node, struct hf_slice bytes)
 bool hf_dispatcher_tell(struct hf_dispatcher *d, uint64_t node, struct hf_slice bytes)
 {
     struct hf_link *link = hf_consensus_proxy_link(d->consensus, node);
-    /* A learner has no level until its first copy is installed, but a leader that surveys it accepts the reply. */
-    bool is_understood =
-        hf_state_level(d->state) >= HF_LEVEL_COLLECTIONS || (bytes.len != 0 && bytes.ptr[0] == HF_TOLD_SURVEY);
 
-    return link != NULL && is_understood && hf_proxy_tell(d->proxy, link, bytes);
+    return link != NULL && hf_proxy_tell(d->proxy, link, bytes);
 }
 
 uint32_t hf_dispatcher_linked_nodes(struct hf_dispatcher *d, uint64_t *ids, uint32_t n_max)

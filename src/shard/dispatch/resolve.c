@@ -310,8 +310,7 @@ static enum hf_doubt doubt_of(const struct hf_dispatcher *d, const struct hf_dis
         return HF_DOUBT_STOPPING;
     if (d->foreign || req->cause == HF_CAUSE_SOME_SHARDS)
         return HF_DOUBT_SHARD;
-    return req->lane->forwarded_write_seq >= req->seq && req->cause != HF_CAUSE_NOT_COMMITTED ? HF_DOUBT_LEVEL
-                                                                                              : HF_DOUBT_UNCOMMITTED;
+    return HF_DOUBT_UNCOMMITTED;
 }
 
 void hf_resolve_count_error(struct hf_dispatcher *d, struct hf_dispatch_req *req)
@@ -343,7 +342,6 @@ void hf_resolve_open(struct hf_dispatcher *d)
                                                   [HF_DOUBT_REPLY] = "cause=\"reply\"",
                                                   [HF_DOUBT_UNCOMMITTED] = "cause=\"uncommitted\"",
                                                   [HF_DOUBT_STOPPING] = "cause=\"stopping\"",
-                                                  [HF_DOUBT_LEVEL] = "cause=\"level\"",
                                                   [HF_DOUBT_SHARD] = "cause=\"shard\"",
                                                   [HF_DOUBT_BLOCKING] = "cause=\"blocking\""};
 

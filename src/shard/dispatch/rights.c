@@ -184,8 +184,6 @@ void hf_dispatch_end_change(struct hf_dispatcher *d, const struct hf_dispatch_re
 
 struct hf_slice hf_dispatch_sender(const struct hf_dispatch_req *req)
 {
-    if (hf_state_level(req->lane->d->state) < HF_LEVEL_ARCHIVE)
-        return hf_slice(NULL, 0);
     if (req->context.carrier.realm != 0 && req->lane->d->config.rights != NULL)
         return hf_sender_in_realm(req->lane->d->config.rights, req->user, req->context.carrier.realm);
     return req->user && !hf_rights_is_default(req->user) ? hf_rights_name(req->user) : hf_slice_str("");

@@ -51,11 +51,6 @@ uint64_t hf_dispatch_sql_writer(const struct hf_dispatch_req *req)
     return hf_dispatch_hash(hf_slice(name.ptr, hf_min_u64(name.len, UINT8_MAX + 1)));
 }
 
-uint32_t hf_dispatch_sql_level(const struct hf_dispatch_req *req)
-{
-    return hf_sql_names_database(&req->args) ? HF_LEVEL_DATABASES : req->command->level;
-}
-
 enum hf_clearance hf_dispatch_clear_sql(struct hf_dispatch_req *req, bool grows)
 {
     struct hf_dispatcher *d = req->lane->d;

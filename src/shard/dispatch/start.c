@@ -235,41 +235,19 @@ static void on_proposed(struct hf_propose_req *op, enum hf_fate fate, struct hf_
 
 /* ---- feature levels ------------------------------------------------------------------------------------ */
 
-/* The lowest level that this node knows of any member, or in shard 0 of any other shard; 0 = unknown. */
-static uint32_t lowest_known_level(const struct hf_dispatcher *d)
-{
-    const struct hf_map *map = hf_consensus_shard(d->consensus) == 0 ? hf_state_map(d->state) : NULL;
-    uint32_t level = hf_consensus_members_level(d->consensus);
-
-    for (uint32_t i = 1; map != NULL && i < map->n_shards; i++)
-        if (map->shards[i].level < level)
-            level = map->shards[i].level;
-    return level;
-}
-
 bool hf_dispatch_is_held(const struct hf_dispatcher *d, uint32_t level)
 {
     return level > hf_level_automatic(hf_state_level(d->state)) && !(hf_dispatcher_unready(d) & HF_UNREADY_BEHIND);
 }
 
-/* The command needs a higher feature level than the cluster has. It fails if a member is known to have an older
- * release. Otherwise it waits, because the level rises as soon as all members of a new cluster have reported theirs.
- * The client's node counts that time, but one of an older release forwards options that it does not know, so the leader
- * must refuse those. */
-static enum hf_wait wait_for_level(struct hf_dispatcher *d, struct hf_dispatch_req *req, bool leads)
+/* The command needs a higher feature level than this node has applied. It fails if the upgrade is held. Otherwise the
+ * level is about to rise or to arrive. */
+static enum hf_wait wait_for_level(struct hf_dispatcher *d, struct hf_dispatch_req *req, uint32_t level)
 {
-    uint32_t level = leads ? hf_consensus_members_level(d->consensus) : 0;
-
-    if (req->command->op >= HF_OP_FIRST_TENANT && !d->foreign)
-        level = lowest_known_level(d);
-    req->missing_level = d->plan.level;
-    if (!leads && hf_dispatcher_unready(d) & HF_UNREADY_COPY) /* the level arrives with the copy, which takes long */
+    req->missing_level = level;
+    if (hf_dispatcher_unready(d) & HF_UNREADY_COPY) /* the level arrives with the copy, which takes long */
         return fail_first(req, HF_CAUSE_LOADING, 0);
-    if (hf_dispatch_is_held(d, req->missing_level))
-        return fail_first(req, HF_CAUSE_HELD, req->missing_level);
-    if (level == 0 || level >= req->missing_level)
-        return WAIT_LEADER;
-    return fail_first(req, HF_CAUSE_LEVEL, req->missing_level);
+    return hf_dispatch_is_held(d, level) ? fail_first(req, HF_CAUSE_HELD, level) : WAIT_LEADER;
 }
 
 /* A leader of an older release might misread a newer command or option. So a command is planned before it is forwarded,
@@ -280,15 +258,6 @@ static bool is_level_reached(struct hf_dispatcher *d, struct hf_dispatch_req *re
     uint32_t level = hf_state_level(d->state);
 
     return level >= HF_LEVEL_MAX || hf_dispatch_plan(req) != 0 || d->plan.level <= level;
-}
-
-/* Earlier releases cannot apply HF.ONCE inside `_in`. The carrier stays, and the command waits for the level, if this
- * node has no level for sessions yet, or if the client's node has already applied a higher one. */
-static void drop_early_carrier(const struct hf_dispatcher *d, struct hf_dispatch_req *req)
-{
-    if (req->command->op == HF_OP_ONCE && !req->lane->is_remote && hf_state_level(d->state) >= HF_LEVEL_SESSIONS &&
-        hf_state_level(d->state) < HF_LEVEL_ATOMIC)
-        req->context.carrier = (struct hf_carrier){0};
 }
 
 /* ---- writes on the leader ------------------------------------------------------------------------------ */
@@ -469,7 +438,7 @@ static enum hf_wait start_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     if (!plan_write(d, lane, req, w.is_full))
         return WAIT_NOTHING;
     if (d->plan.level > hf_state_level(d->state))
-        return wait_for_level(d, req, true);
+        return wait_for_level(d, req, d->plan.level);
     req->missing_level = 0;
     return propose_write(d, lane, req, term, &w);
 }
@@ -594,8 +563,6 @@ static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_fate fate, st
                 hf_dispatch_return(req);
                 break;
             }
-            if (!call->wants_index)
-                lane->is_token_behind = true;
             hf_dispatch_landed(req);
             hf_dispatch_finish(req, END_RAN);
         } else {
@@ -640,23 +607,18 @@ static struct hf_request request_for_leader(struct hf_dispatch_req *req)
     struct hf_request request = req->context;
 
     hf_dispatch_name_user(req, &request);
-    if (hf_dispatch_level(req->lane->d) < HF_LEVEL_TRACES)
-        request.trace = 0;
-    if (hf_dispatch_level(req->lane->d) < HF_LEVEL_EVICTION)
-        request.carrier.is_passive = false;
     if (req->waiter && (req->command->flags & HF_CMD_WRITE || hf_dispatch_waits_elsewhere(req)))
         request.wait = hf_dispatch_forward_wait(req);
     return request;
 }
 
 /* Reports whether the leader should mark the call in its entry, so that this node can find the outcome if the reply is
- * lost. A mark would stop a node of an earlier release, and the leader's applied level may lag, so the sender decides
- * (R988). A blocking command has its own way to survive a lost leader (wait.c). */
+ * lost. A blocking command has its own way to survive a lost leader (wait.c). */
 static bool may_watch(const struct hf_dispatcher *d, const struct hf_dispatch_req *req)
 {
     if (d->foreign && !req->lane->fails_fast) /* a duty, which repeats its own commands */
         return false;
-    return !req->waiter && d->config.unknown_timeout_ms != 0 && hf_dispatch_level(d) >= HF_LEVEL_MARKS;
+    return !req->waiter && d->config.unknown_timeout_ms != 0;
 }
 
 /* Sends the words of a command to the leader, where take_command in remote.c receives them. The call names the term,
@@ -704,7 +666,7 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
     memset(&req->op.call, 0, sizeof req->op.call);
     req->op.call.data = req;
     req->op.call.cb = on_forwarded;
-    req->op.call.wants_index = hf_dispatch_level(d) >= HF_LEVEL_READS;
+    req->op.call.wants_index = true;
     req->op.call.wants_mark = may_watch(d, req);
     req->op.call.request = &request;
     req->op.call.is_write = (req->command->flags & HF_CMD_WRITE) != 0;
@@ -748,8 +710,8 @@ static bool concerns_data(const struct hf_command *command)
 
 /* Starts the first waiting command of a lane, or returns what it waits for. It is called again after every wait,
  * because the role, the map and the permissions may have changed. The checks that all commands share come first: the
- * term of a forwarded command, the slot, CLIENT PAUSE and the user. Operations and reads then branch off. A write is
- * proposed if this node leads, and forwarded otherwise. */
+ * term of a forwarded command, the feature level, the slot, CLIENT PAUSE and the user. Operations and reads then branch
+ * off. A write is proposed if this node leads, and forwarded otherwise. */
 enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req)
 {
     bool leads = hf_dispatch_leads(d);
@@ -772,6 +734,10 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
         return fail_first(req, HF_CAUSE_LEADER_TIMEOUT, 0);
     if (lane->is_paused)
         hf_dispatch_resume_lane(lane);
+    /* Nothing after this knows the levels below the floor (R26). */
+    if (!hf_level_is_served(hf_state_level(d->state)) &&
+        (req->command->flags & HF_CMD_WRITE || concerns_data(req->command)))
+        return hf_consensus_leader(d->consensus) == 0 ? WAIT_LEADER : wait_for_level(d, req, HF_LEVEL_FLOOR);
     if (hf_dispatch_checks_slots(lane) && hf_dispatch_refuse_first(req, leads))
         return WAIT_NOTHING;
     if (d->pause.until_ms != 0 && hf_dispatch_is_paused(req))
@@ -798,10 +764,6 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
                 return fail_first(req, HF_CAUSE_REVERTED, 0);
             req->is_for_leader = true;
         }
-        if (req->command->flags & HF_CMD_SQL && hf_state_level(d->state) < hf_dispatch_sql_level(req)) {
-            d->plan.level = hf_dispatch_sql_level(req);
-            return wait_for_level(d, req, leads);
-        }
         req->missing_level = 0;
         return hf_dispatch_start_read(d, lane, req, leads, term);
     }
@@ -811,13 +773,12 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
         if (clearance != HF_CLEARANCE_NOW)
             return clearance == HF_CLEARANCE_LATER ? WAIT_LEADER : fail_first(req, HF_CAUSE_LEADER_TIMEOUT, 0);
     }
-    drop_early_carrier(d, req);
     if (leads) {
         hf_costs_classify(req, lane->turn.sharer);
         return start_write(d, lane, req, term);
     }
     if (!is_level_reached(d, req))
-        return wait_for_level(d, req, false);
+        return wait_for_level(d, req, d->plan.level);
     req->missing_level = 0;
     leader = hf_consensus_leader(d->consensus);
     return leader == 0 ? WAIT_LEADER : hf_dispatch_forward(d, lane, req, leader, term);

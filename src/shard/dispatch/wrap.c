@@ -32,17 +32,14 @@ static bool may_need_caller(const struct hf_dispatch_req *req)
     return req->command->doc.group >= HF_GROUP_HOLDFAST;
 }
 
-/* The node that runs a command names its user, because the client's node may not know the feature level yet. Earlier
- * releases can apply all these commands inside _in, except the writes of HF.SESSION (R422). The dispatcher of another
- * shard has no state. */
+/* The node that runs a command names its user (R422). The dispatcher of another shard has no state. */
 static struct hf_slice caller_of(const struct hf_dispatch_req *req)
 {
     const struct hf_dispatcher *d = req->lane->d;
     bool is_default = req->user == NULL || hf_rights_is_default(req->user);
 
     if (d->config.rights == NULL || !hf_command_needs_caller(req->command) ||
-        (req->command->flags & HF_CMD_NO_MULTI ? d->state == NULL || hf_state_level(d->state) < HF_LEVEL_OWNERS
-                                               : is_default))
+        (req->command->flags & HF_CMD_NO_MULTI ? d->state == NULL : is_default))
         return hf_slice(NULL, 0);
     return is_default ? hf_slice_str("default") : hf_rights_name(req->user);
 }

@@ -382,17 +382,12 @@ static void on_confirmed(void *data, struct hf_dispatch_req *req)
     schedule(t);
 }
 
-static bool isolates(const struct hf_distributor *t)
-{
-    return hf_state_level(t->state) >= HF_LEVEL_ISOLATION;
-}
-
 /* R473. A shard that is skipped needlessly loses nothing, and continues with the log while that has its position. */
 static bool is_skipped(const struct hf_distributor *t, const struct target *g)
 {
     if ((t->head.skipped >> g->shard & 1) && g->confirmed < t->head.confirmed)
         return true;
-    return g->confirmed <= t->head.confirmed && t->head.bytes - t->head.confirmed_bytes > SKIP_BYTES && isolates(t);
+    return g->confirmed <= t->head.confirmed && t->head.bytes - t->head.confirmed_bytes > SKIP_BYTES;
 }
 
 /* A pending child counts, because it needs the changes after its fork. A paid debt is recorded at once, because the
@@ -458,7 +453,7 @@ static void mark_absent(struct hf_distributor *t)
         if ((is_marked && g->confirmed == 0) || (g->owes_ms != 0 && is_due(t, g->owes_ms + limit_ms)))
             absent |= UINT64_C(1) << shard;
     }
-    if (absent == t->absent || t->confirming != NULL || !isolates(t) || !is_due(t, t->confirm_ms))
+    if (absent == t->absent || t->confirming != NULL || !is_due(t, t->confirm_ms))
         return;
     words[1] = hf_slice(text, hf_format_int64(text, (int64_t)absent));
     hf_lane_call(hf_lane_open_as_leader(t->dispatcher, t->led_term), &t->confirming,
@@ -539,8 +534,6 @@ static void begin_delay(void *data, struct hf_dispatch_req *req)
     w->demand = demand_of(req);
     if (w->demand == DEMAND_NAMED || req->command->op == HF_OP_TRANSACTION_INIT)
         w->named = hf_transaction_take_shards(&req->reply);
-    if (w->demand == DEMAND_USUAL && req->command->op == HF_OP_ONCE && !isolates(t)) /* the state keeps no debts yet */
-        w->demand = DEMAND_STRICT;
     w->named |= req->awaited;
     w->end = t->is_head_known ? t->head.position : UNKNOWN_END;
     w->since_ms = now_ms(t);

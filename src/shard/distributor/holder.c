@@ -206,16 +206,8 @@ static void forget(struct hf_holder *h)
         hf_call_cancel(&h->parts[h->n_parts - 1].call);
 }
 
-static uint32_t level_of(const struct hf_holder *h, uint32_t shard)
+void hf_holder_begin(struct hf_holder *h, const struct hf_hold *hold)
 {
-    return shard == hf_mesh_shard(h->mesh) ? hf_state_level(h->state) : hf_mesh_view(h->mesh, shard)->level;
-}
-
-bool hf_holder_begin(struct hf_holder *h, const struct hf_hold *hold)
-{
-    for (uint32_t shard = 0; shard < hold->n_shards; shard++)
-        if (!(hold->without >> shard & 1) && level_of(h, shard) < HF_LEVEL_ISOLATION)
-            return false;
     release_late(h);
     forget(h);
     for (uint32_t shard = 0; shard < hold->n_shards; shard++)
@@ -227,7 +219,6 @@ bool hf_holder_begin(struct hf_holder *h, const struct hf_hold *hold)
     h->yield_until_ms = 0;
     h->error[0] = 0;
     wake_at(h, 0);
-    return true;
 }
 
 void hf_holder_cancel(struct hf_holder *h)

@@ -22,8 +22,8 @@ struct hf_hold {
 struct hf_holder *hf_holder_open(struct hf_env *env, struct hf_state *state, struct hf_mesh *mesh);
 /* Any remaining holds expire. h may be NULL. */
 void hf_holder_close(struct hf_holder *h);
-/* Replaces any earlier point. Returns false, without effect, if a shard lacks HF_LEVEL_ISOLATION. */
-bool hf_holder_begin(struct hf_holder *h, const struct hf_hold *hold);
+/* Replaces any earlier point. */
+void hf_holder_begin(struct hf_holder *h, const struct hf_hold *hold);
 /* Releases the shards, which makes the point void where it is not complete. cb is not called any more. */
 void hf_holder_cancel(struct hf_holder *h);
 

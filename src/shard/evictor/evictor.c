@@ -111,7 +111,7 @@ static void update_share(struct hf_evictor *e)
     if (map == NULL)
         return;
     e->map_version = map->version;
-    for (uint32_t k = 0; k < map->n_shards && hf_state_level(e->state) >= HF_LEVEL_ISOLATION; k++) {
+    for (uint32_t k = 0; k < map->n_shards; k++) {
         if (e->reported[k].n_shards >= map->n_shards)
             others[k] = e->reported[k];
         others[k].is_fixed =

@@ -236,8 +236,7 @@ static void look_for_source(struct hf_healer *h, const struct hf_consensus_statu
                                              : "CONFIG SET auto-repair yes on this node starts the repair");
     } else if (source == 0) {
         snprintf(text, sizeof text,
-                 "waiting for a member with an intact state; members of release 0.2.0 cannot send a copy, so upgrade "
-                 "one or run holdfast repair --dir %s --from-peers",
+                 "waiting for a member with an intact state; or run holdfast repair --dir %s --from-peers",
                  h->parts.dir);
     } else if (hf_heal_now(h) < h->fetch.not_before_ms) {
         snprintf(text, sizeof text, "%s; retrying", h->fetch.why);

@@ -241,20 +241,6 @@ uint64_t hf_mesh_feed_lag_ms(const struct hf_mesh *m, uint32_t shard)
     return o != NULL ? hf_mesh_now(m) - o->stream.sure_ms : 0;
 }
 
-/* The levels in the map follow those of the shards with a delay. */
-bool hf_mesh_can_relay(const struct hf_mesh *m)
-{
-    for (uint32_t id = 0; id < m->map->n_shards; id++) {
-        uint32_t level = m->others[id] != NULL ? m->others[id]->view.level : 0;
-
-        if (id == hf_mesh_shard(m))
-            level = hf_state_level(m->parts.state);
-        if (level < HF_LEVEL_RELAY && m->map->shards[id].level < HF_LEVEL_RELAY)
-            return false;
-    }
-    return true;
-}
-
 bool hf_mesh_knows_leader(const struct hf_mesh *m, uint32_t shard)
 {
     return m->others[shard] != NULL && m->others[shard]->foreign.leader != 0;

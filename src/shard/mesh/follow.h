@@ -29,8 +29,6 @@ bool hf_mesh_awaits_feeds(struct hf_mesh *m);
 /* While something is wanted: the age of the oldest acknowledged write of another shard that may not have arrived. */
 uint64_t hf_mesh_feed_lag_ms(const struct hf_mesh *m, uint32_t shard);
 
-/* Reports whether all shards have HF_LEVEL_RELAY. The map must be sharded. */
-bool hf_mesh_can_relay(const struct hf_mesh *m);
 /* Reports whether another shard is known to have a leader. Unlike hf_mesh_view, it causes no messages. */
 bool hf_mesh_knows_leader(const struct hf_mesh *m, uint32_t shard);
 /* Reports whether the node of another shard with this hf_node_number has a live link to this one. */

@@ -1,7 +1,7 @@
 /* outage.c: records since when this node has lacked the leader of each shard (dispatch/outage.h). While it lacks its
  * own, it consults the leaders of the others:
  *
- *   CONSULT  from the dialer; empty. Release 0.4.0 ignores it
+ *   CONSULT  from the dialer; empty
  *   OPINION  the reply: u8 1 if the listener reaches the leader of the dialer's shard */
 #include "mesh/outage.h"
 

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "dispatch/outage.h"
+#include "entry/level.h"
 #include "mesh/internal.h"
 
 #include <inttypes.h>
@@ -233,8 +234,8 @@ void hf_other_update(struct other *o)
     }
     f->leader = o->view.leader;
     f->term = o->view.term;
-    /* The view may be that of a member without a state yet. */
-    f->level = o->view.level > HF_LEVEL_SHARDS ? o->view.level : HF_LEVEL_SHARDS;
+    /* The view may be that of a member without a state yet. A leader below the floor makes commands wait. */
+    f->level = hf_level_is_served(o->view.level) ? o->view.level : HF_LEVEL_FLOOR;
     o->is_reached = is_reached;
     f->lost_ns = hf_outage_since(o->m, o->id, f->lost_ns);
     adjust_contacts(o);

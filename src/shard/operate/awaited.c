@@ -45,8 +45,7 @@ static void on_answer(void *data, const struct hf_dispatch_req *req, struct hf_s
     struct hf_operator *o = data;
     struct hf_reader in = hf_reader(hf_buf_slice(&req->reply.buf));
 
-    /* If the leader's release lacks the command, its cluster cannot have the setting. */
-    if (error.len != 0 ? req->outcome == HF_OUTCOME_UNSUPPORTED : take_answer(o, &in)) {
+    if (error.len == 0 && take_answer(o, &in)) {
         o->is_awaited_known = true;
         o->awaited_ms = o->env->boot_ms(o->env);
         hf_operate_password_look(o);

@@ -38,8 +38,6 @@
 
 static const char no_leader_text[] = "NOLEADER No leader can confirm the index that a backup must include; HF.BACKUP "
                                      "START STALE (holdfast backup --stale) copies this node's current state";
-static const char old_leader_text[] = "ERR the leader runs an older release, which does not report the index that a "
-                                      "backup must include: take the backup from the leader";
 static const char sharded_text[] = "ERR this cluster has several shards or is being split, so a copy of one node "
                                    "would lack the data of the others; use holdfast backup --out DIR of this release";
 static const char void_text[] = "TRYAGAIN this node has not kept the restore point: it was not prepared, the pause has "
@@ -77,8 +75,7 @@ struct backup {
     uint64_t started_ms;
     int64_t last_fault_ms; /* the end of the last fault before START */
     int64_t purge_ms;      /* log time: what had expired by then is deleted first */
-    bool has_old_leader;
-    bool is_partial; /* it does not count as the last backup */
+    bool is_partial;       /* it does not count as the last backup */
     enum hf_backup_records records;
     uint64_t read_index; /* what was committed when START came is at or before it; 0 = STALE */
     uint64_t point;      /* the id of a restore point, or 0 */
@@ -392,7 +389,7 @@ static void on_wait_timer(struct hf_timer *timer)
                      hf_state_applied_index(o->state), b->read_index);
             give_up(b, text);
         } else if (b->step == ASKING_AGAIN && is_late) {
-            give_up(b, b->has_old_leader ? old_leader_text : no_leader_text);
+            give_up(b, no_leader_text);
         } else if (b->step == ASKING_AGAIN) {
             ask_leader(b);
         }
@@ -410,7 +407,6 @@ static void on_read_index(struct hf_read_index *question, int rc)
 
     b->read_index = question->index;
     b->step = rc == 0 ? CATCHING_UP : ASKING_AGAIN;
-    b->has_old_leader = rc == HF_E_VERSION; /* or one that has not told its release yet */
     /* What is there already needs no waiting; but nothing goes on from inside consensus' callback. */
     if (!hf_timer_is_active(&o->backup_wait_timer) || rc == 0)
         o->env->timer_start(o->env, &o->backup_wait_timer, rc == 0 ? 0 : WAIT_LOOK_MS);

@@ -46,7 +46,7 @@ bool hf_operate_has_one_password(const struct hf_operator *o)
 
 bool hf_operate_has_node_passwords(const struct hf_operator *o)
 {
-    return !hf_operate_has_one_password(o) && hf_state_level(o->state) > HF_LEVEL_FIRST;
+    return !hf_operate_has_one_password(o) && hf_level_is_served(hf_state_level(o->state));
 }
 
 /* ---- the file -------------------------------------------------------------------------------------- */
@@ -285,7 +285,7 @@ static void look_during_hold(struct hf_operator *o)
 {
     struct configured *c = &o->configured;
 
-    if (c->is_forced && hf_state_level(o->state) >= HF_LEVEL_REVOCATION) {
+    if (c->is_forced) {
         c->is_forced = false;
         hf_operate_password_was_set(o);
     }
@@ -335,7 +335,7 @@ bool hf_operate_configured_is_pending(const struct hf_operator *o)
 
     if (c->path == NULL || c->is_settled || hf_operate_has_node_passwords(o))
         return false;
-    /* A new cluster gets its level only when all founders have answered. Meanwhile the password guards this node. */
+    /* A node that awaits a copy of the state has no level yet. Meanwhile the password guards it. */
     if (!hf_operate_has_one_password(o) && *c->hash && o->env->boot_ms(o->env) >= o->awaited_ms + LEVEL_WAIT_MS)
         return false;
     if (c->users.len != 0 && !hf_rights_has_users(o->config.rights))

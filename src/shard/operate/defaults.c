@@ -38,10 +38,8 @@ static bool record(struct hf_operator *o, const struct hf_default *d, const char
 void hf_operate_defaults_record(struct hf_operator *o)
 {
     /* The values directly follow the command that raises the level, so that no topic is created between them. */
-    uint32_t level = o->is_raising ? o->raised_level : hf_state_level(o->state);
-
     if (o->settings == NULL || o->settings->startup_value == NULL || o->defaults.are_proposed ||
-        o->defaults.n_writing != 0 || level < HF_LEVEL_DEFAULTS || hf_consensus_shard(o->consensus) != 0)
+        o->defaults.n_writing != 0 || hf_consensus_shard(o->consensus) != 0)
         return;
     o->defaults.are_proposed = true;
     for (const struct hf_default *d = hf_defaults; d < hf_defaults + HF_DEFAULTS; d++) {

@@ -132,14 +132,14 @@ struct hf_operator {
     struct hf_timer first_users_timer;
     bool are_users_there, is_refusal_told;
     struct hf_buf leaders_default; /* the reply to ACL GETUSER default, if this node lagged at its start */
-    bool has_leader_no_users;
-    bool is_serving; /* settings->ready was called */
+    bool is_serving;               /* settings->ready was called */
     struct hf_timer rescue_timer;
 
     bool leads, is_raising;
     uint32_t raised_level;           /* while is_raising */
     struct hf_operation *finalizing; /* waits for that raise; or NULL */
     struct hf_timer level_timer;
+    uint64_t elected_ms; /* while it leads */
     struct hf_propose_req raise;
     bool is_recording_zones;
     struct hf_propose_req zones_write;

@@ -1,9 +1,9 @@
 /* level.c: raises the feature level of this node's shard.
  *
- * After its election and once a second, the leader checks whether every member has announced a level above the
- * cluster's. If so, it proposes an entry that raises the level (R26), but only as far as entry/level.h allows. If that
- * fails, the next check repeats it. HF.UPGRADE FINALIZE proposes the remaining step. It makes one attempt, so a refused
- * command has no later effect. */
+ * A leader that finds a state below the floor applies its journal, and then proposes an entry that raises the level
+ * (R26). A majority suffices, because every release that is admitted as a peer supports the floor. If that fails, the
+ * next check repeats it. HF.UPGRADE FINALIZE proposes the remaining step, which needs every member. It makes one
+ * attempt, so a refused command has no later effect. */
 #include "entry/level.h"
 #include "base/assert.h"
 #include "base/crashpoint.h"
@@ -15,7 +15,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define FIRST_OWN_INDEX 2u /* of the first leader of a log, which begins with its configuration */
+#define FIRST_OWN_INDEX 2u    /* of the first leader of a log, which begins with its configuration */
+#define FOUNDERS_MS     1000u /* how long a new cluster waits for a founder to announce its level */
 
 static void on_raised(struct hf_propose_req *req, enum hf_fate fate, struct hf_slice reply)
 {
@@ -46,7 +47,7 @@ static bool raise_to(struct hf_operator *o, uint32_t level)
     char text[16];
     struct hf_slice words[] = {hf_slice_str(HF_COMMAND_LEVEL), hf_slice(text, 0)};
 
-    HF_ASSERT(!o->is_raising && level <= hf_consensus_members_level(o->consensus));
+    HF_ASSERT(!o->is_raising && level >= HF_LEVEL_FLOOR);
     words[1].len = (size_t)snprintf(text, sizeof text, "%" PRIu32, level);
     if (hf_command_plan(row, &o->plan, &(struct hf_args){words, 2}) != 0)
         HF_UNREACHABLE();
@@ -55,12 +56,13 @@ static bool raise_to(struct hf_operator *o, uint32_t level)
         return false;
     o->is_raising = true;
     o->raised_level = level;
-    HF_LOG_INFO("operate", "every member supports a higher feature level: raising the cluster's level",
-                "from=%" PRIu32 " to=%" PRIu32, hf_state_level(o->state), level);
+    HF_LOG_INFO("operate", "raising the cluster's feature level", "from=%" PRIu32 " to=%" PRIu32,
+                hf_state_level(o->state), level);
     return true;
 }
 
-/* Shard 0 stays at the lowest level of the others, so that they can apply all that it makes (R207). */
+/* Shard 0 stays at the lowest level of the others, so that they can apply all that it makes (R207). The floor needs no
+ * such order, because a shard takes nothing from the common log before it has reached the floor itself. */
 static uint32_t level_of_other_shards(const struct hf_operator *o)
 {
     const struct hf_map *map = hf_state_map(o->state);
@@ -77,26 +79,47 @@ static uint32_t level_of_other_shards(const struct hf_operator *o)
     return level;
 }
 
-/* A leader that is still applying the entries of earlier terms, as after a restart, can have the empty state of a
- * cluster that is not new. Rising from there would end the hold (R801). */
-static bool may_only_seem_new(const struct hf_operator *o)
+/* Until then the level is not final. After a restart, a cluster that is not new can even have an empty state, and
+ * rising from there would end the hold (R801). */
+static bool has_applied_journal(const struct hf_operator *o)
 {
     uint64_t own_index = hf_consensus_own_term_index(o->consensus);
 
-    return hf_state_level(o->state) == HF_LEVEL_FIRST && own_index > FIRST_OWN_INDEX &&
-           hf_state_reported_index(o->state) + 1 < own_index;
+    return own_index == FIRST_OWN_INDEX || (own_index != 0 && hf_state_reported_index(o->state) + 1 >= own_index);
+}
+
+/* The lowest level that a connected member has announced. */
+static uint32_t lowest_announced_level(const struct hf_operator *o)
+{
+    struct hf_consensus_status status;
+    uint32_t level = HF_LEVEL_MAX;
+
+    hf_consensus_status(o->consensus, &status);
+    for (const struct hf_consensus_member *m = status.members; m < status.members + status.n_members; m++)
+        if (hf_level_is_served(m->level) && m->level < level)
+            level = m->level;
+    return level;
 }
 
 void hf_operate_level_look(struct hf_operator *o)
 {
-    uint32_t level = hf_consensus_members_level(o->consensus), present = hf_state_level(o->state);
+    uint32_t present = hf_state_level(o->state), level;
 
-    if (level > level_of_other_shards(o))
-        level = level_of_other_shards(o);
+    if (hf_level_is_served(present) || o->is_raising || !has_applied_journal(o))
+        return;
+    level = lowest_announced_level(o);
+    if (hf_level_was_held(present) && level < HF_LEVEL_MAX) {
+        /* A member of 0.6.0 takes over, and keeps the hold. */
+        hf_members_fail(o->consensus, HF_E_VERSION, HF_LEVEL_UNFINALIZED_TEXT);
+        return;
+    }
+    /* A founder may run the previous release. One that has failed must not keep the new cluster from serving. */
+    if (present == HF_LEVEL_FIRST && hf_consensus_members_level(o->consensus) == 0 &&
+        o->env->boot_ms(o->env) < o->elected_ms + FOUNDERS_MS)
+        return;
     if (level > hf_level_automatic(present))
         level = hf_level_automatic(present);
-    if (!o->is_raising && level > present && !may_only_seem_new(o))
-        (void)raise_to(o, level);
+    (void)raise_to(o, level);
 }
 
 /* Returns why the hold cannot end now, or NULL. */

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "command/budget.h"
 #include "command/operation.h"
+#include "entry/level.h"
 #include "map/choice.h"
 #include "members/members.h"
 #include "operate/internal.h"
@@ -17,6 +18,7 @@
 #define BACKUP_WAIT_MS    10000u
 #define MEMBER_TIMEOUT_MS 30000u
 #define LEVEL_LOOK_MS     1000u
+#define RISE_LOOK_MS      5u /* while clients wait for the level */
 
 static const char closing_text[] = "UNKNOWN outcome: this node is shutting down before the request was answered; it "
                                    "may still be executed; check before retrying";
@@ -108,15 +110,20 @@ static void operate_member(void *data, struct hf_operation *op, enum hf_member_o
 static void on_level_timer(struct hf_timer *timer)
 {
     struct hf_operator *o = timer->data;
+    bool is_served = hf_level_is_served(hf_state_level(o->state));
 
     if (!o->leads)
         return;
     hf_operate_level_look(o);
-    hf_operate_defaults_record(o);
-    hf_operate_budget_record(o);
-    hf_operate_password_look(o);
-    hf_operate_zones_record(o);
-    o->env->timer_start(o->env, timer, LEVEL_LOOK_MS);
+    if (is_served || o->is_raising) {
+        hf_operate_defaults_record(o);
+        hf_operate_budget_record(o);
+    }
+    if (is_served) {
+        hf_operate_password_look(o);
+        hf_operate_zones_record(o);
+    }
+    o->env->timer_start(o->env, timer, is_served ? LEVEL_LOOK_MS : RISE_LOOK_MS);
 }
 
 void hf_operator_on_role(void *data, uint64_t led_term)
@@ -127,6 +134,7 @@ void hf_operator_on_role(void *data, uint64_t led_term)
     if (leads == o->leads)
         return;
     o->leads = leads;
+    o->elected_ms = o->env->boot_ms(o->env);
     o->defaults.are_proposed = false;
     if (leads)
         o->env->timer_start(o->env, &o->level_timer, 0);

@@ -35,9 +35,8 @@ struct hf_settings_ops {
      * invalid, returns false with a reason in the style of Redis ("Unknown option ..."). */
     bool (*check)(void *data, const struct hf_slice *names, const struct hf_slice *values, uint32_t n, bool *is_cluster,
                   char *err, size_t err_size);
-    /* Writes the form in which a checked cluster setting is logged: its value, or the substitute for a secret. Returns
-     * the feature level that it needs. */
-    uint32_t (*replicated)(void *data, struct hf_slice name, struct hf_slice value, struct hf_buf *out);
+    /* Writes the form in which a checked cluster setting is logged: its value, or the substitute for a secret. */
+    void (*replicated)(void *data, struct hf_slice name, struct hf_slice value, struct hf_buf *out);
     /* Stores and applies checked settings of this node. cb is called once, possibly before this returns, and before the
      * operator is closed. why is NULL, or the reason why nothing changed. */
     void (*keep)(void *data, const struct hf_slice *names, const struct hf_slice *values, uint32_t n,

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "command/hidden.h"
+#include "entry/level.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -50,7 +51,6 @@ static void judge(struct hf_operator *o)
     struct hf_rights_passwords *p = passwords_of(o);
     const char *password = o->settings->password(o->settings->data);
 
-    p->level = hf_state_level(o->state);
     *p->own = 0;
     if (*password)
         hf_acl_hash(hf_slice_str(password), p->own);
@@ -163,7 +163,8 @@ static void on_timer(struct hf_timer *timer)
     const struct hf_rights_passwords *p = passwords_of(o);
 
     judge(o);
-    if (!o->is_awaited_known || p->level < HF_LEVEL_REVOCATION || p->state.is_replicated || o->password.n_writing != 0)
+    if (!o->is_awaited_known || !hf_level_is_served(hf_state_level(o->state)) || p->state.is_replicated ||
+        o->password.n_writing != 0)
         return;
     if (o->awaited_index != 0 || hf_state_reported_index(o->state) < o->password.written_index) {
         o->env->timer_start(o->env, timer, LOOK_MS);
@@ -207,7 +208,7 @@ void hf_operate_password_was_set(struct hf_operator *o)
     judge(o);
     memcpy(o->configured.kept_hash, passwords_of(o)->own, sizeof o->configured.kept_hash);
     o->password.start_index = hf_consensus_last_index(o->consensus);
-    if (hf_state_level(o->state) >= HF_LEVEL_REVOCATION && hf_consensus_leader(o->consensus) != 0) {
+    if (hf_level_is_served(hf_state_level(o->state)) && hf_consensus_leader(o->consensus) != 0) {
         o->password.n_setting++;
         submit(o, own_id(o), passwords_of(o)->own, HF_PASSWORDS_SET_NOW);
     }
@@ -221,10 +222,6 @@ bool hf_operate_password_is_pending(const struct hf_operator *o)
     if (!is_in_use(o) || hf_operate_has_one_password(o) || is_registered(o))
         return false;
     hf_consensus_status(o->consensus, &status);
-    /* A new cluster reaches the level in a moment; one with older members does not. */
-    for (uint32_t i = 0; i < status.n_members && hf_state_level(o->state) < HF_LEVEL_REVOCATION; i++)
-        if (status.members[i].id != status.node_id && status.members[i].level < HF_LEVEL_REVOCATION)
-            return false;
     return status.leader_id != 0 && (hf_consensus_shard(o->consensus) == 0 || hf_mesh_reaches_leader(o->mesh, 0));
 }
 

@@ -100,15 +100,6 @@ int hf_operate_point_index(const struct hf_operator *o, uint64_t id, uint64_t *i
 
 /* ---- making the point ---------------------------------------------------------------------------- */
 
-static void submit(struct hf_operator *o, const char *name, hf_operate_cb *cb)
-{
-    char id[24], n_shards[24];
-    struct hf_slice words[] = {hf_slice_str(name), hf_slice(id, hf_format_int64(id, (int64_t)o->making.id)),
-                               hf_slice(n_shards, hf_format_int64(n_shards, o->making.n_shards))};
-
-    hf_operate_submit(o, words, 3, cb, o);
-}
-
 static void finish(void *data, struct hf_slice error)
 {
     struct hf_operator *o = data;
@@ -138,18 +129,15 @@ static void on_resumed(void *data, const struct hf_dispatch_req *req, struct hf_
 static void on_held(void *data, struct hf_slice error)
 {
     struct hf_operator *o = data;
+    char id[24], n_shards[24];
+    struct hf_slice words[] = {hf_slice_str(HF_COMMAND_POINT_RESUME),
+                               hf_slice(id, hf_format_int64(id, (int64_t)o->making.id)),
+                               hf_slice(n_shards, hf_format_int64(n_shards, o->making.n_shards))};
 
     if (error.len != 0 || o->making.op == NULL)
         finish(o, error);
     else
-        submit(o, HF_COMMAND_POINT_RESUME, on_resumed);
-}
-
-/* The reply is UNKNOWN unless every shard has applied the pause, which expires if no `resume` follows. */
-static void on_paused(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
-{
-    (void)req;
-    on_held(data, error);
+        hf_operate_submit(o, words, 3, on_resumed, o);
 }
 
 static void make(struct hf_operator *o, struct hf_operation *op, uint64_t id, uint32_t n_shards, uint64_t without)
@@ -173,12 +161,7 @@ static void make(struct hf_operator *o, struct hf_operation *op, uint64_t id, ui
     o->making.n_shards = n_shards;
     if (o->making.holder == NULL)
         o->making.holder = hf_holder_open(o->env, o->state, o->mesh);
-    if (hf_holder_begin(o->making.holder, &hold))
-        return;
-    if (without == 0)
-        submit(o, HF_COMMAND_POINT_PAUSE, on_paused);
-    else
-        finish(o, hf_slice_str("a partial backup requires feature level 7 in all of its shards"));
+    hf_holder_begin(o->making.holder, &hold);
 }
 
 void hf_operate_backup_point(void *data, struct hf_operation *op, enum hf_backup_point_op what, uint64_t id,

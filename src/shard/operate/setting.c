@@ -18,7 +18,6 @@
 #include "command/status.h"
 #include "command/tenant_events.h"
 #include "dispatch/realm.h"
-#include "entry/level.h"
 #include "operate/internal.h"
 
 #include <inttypes.h>
@@ -245,12 +244,12 @@ static char *copy_text(struct hf_slice s)
     return out;
 }
 
-/* The value as the log holds it, in new memory; *level: what that needs. */
-static char *replicated_value(struct hf_operator *o, struct hf_slice name, struct hf_slice value, uint32_t *level)
+/* The value as the log holds it, in new memory. */
+static char *replicated_value(struct hf_operator *o, struct hf_slice name, struct hf_slice value)
 {
     struct hf_buf out = {0};
 
-    *level = o->settings->replicated(o->settings->data, name, value, &out);
+    o->settings->replicated(o->settings->data, name, value, &out);
     hf_buf_put_u8(&out, 0);
     return (char *)out.data;
 }
@@ -260,11 +259,8 @@ static bool may_write(struct hf_operator *o, const struct hf_slice *names, const
                       const bool *is_cluster, uint32_t n, struct hf_reply *reply)
 {
     for (uint32_t i = 0; i < n; i++) {
-        uint32_t level;
-
         if (!is_cluster[i])
             continue;
-        hf_free(replicated_value(o, names[i], values[i], &level));
         if (names[i].len + PREFIX_BYTES > HF_SETTING_NAME_MAX || o->lane == NULL) {
             hf_reply_error(reply, "ERR CONFIG SET failed - this node does not accept cluster settings");
             return false;
@@ -272,20 +268,6 @@ static bool may_write(struct hf_operator *o, const struct hf_slice *names, const
         if (hf_slice_is(names[i], "shard-rules") && !hf_slice_is(values[i], "off") &&
             hf_map_is_sharded(hf_state_map(o->state))) {
             hf_reply_error(reply, "ERR CONFIG SET failed - shard-rules applies only to a cluster with one shard");
-            return false;
-        }
-        if (hf_state_level(o->state) < level && hf_dispatcher_unready(o->dispatcher) & HF_UNREADY_BEHIND) {
-            hf_reply_error(reply, HF_ERR_LOADING);
-            return false;
-        }
-        if (hf_state_level(o->state) < level) {
-            hf_reply_errorf(reply,
-                            "ERR CONFIG SET failed (possibly related to argument '%.*s') - it is a setting of the "
-                            "whole cluster, which is at feature level %" PRIu32 " and needs %" PRIu32 ": %s",
-                            (int)names[i].len, (const char *)names[i].ptr, hf_state_level(o->state), level,
-                            level > hf_level_automatic(hf_state_level(o->state))
-                                ? HF_LEVEL_HELD_TEXT
-                                : "the level rises automatically when every member runs a release that supports it");
             return false;
         }
     }
@@ -348,7 +330,6 @@ static void set_pairs(struct hf_operator *o, struct hf_operation *op, const stru
 {
     struct change *c = hf_calloc(1, sizeof *c);
     const char *archive = "";
-    uint32_t level;
 
     c->o = o;
     c->op = op;
@@ -363,7 +344,7 @@ static void set_pairs(struct hf_operator *o, struct hf_operation *op, const stru
     for (uint32_t i = 0; i < n; i++) {
         if (is_cluster[i]) {
             c->names[c->n] = copy_lower(names[i]);
-            c->values[c->n++] = replicated_value(o, names[i], values[i], &level);
+            c->values[c->n++] = replicated_value(o, names[i], values[i]);
             if (hf_slice_is(names[i], "archive"))
                 archive = c->values[c->n - 1];
         } else {

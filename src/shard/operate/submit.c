@@ -75,6 +75,5 @@ void hf_operate_submit(struct hf_operator *o, struct hf_slice *words, uint32_t n
 
 bool hf_operate_is_definite(enum hf_outcome outcome)
 {
-    return outcome == HF_OUTCOME_REPLIED || outcome == HF_OUTCOME_TOO_LARGE || outcome == HF_OUTCOME_NEEDS_LEVEL ||
-           outcome == HF_OUTCOME_UNSUPPORTED;
+    return outcome == HF_OUTCOME_REPLIED || outcome == HF_OUTCOME_TOO_LARGE || outcome == HF_OUTCOME_NEEDS_LEVEL;
 }

@@ -12,7 +12,7 @@
 
 #define FILE_BYTES_MAX (512u << 20)
 #define TRY_AGAIN_MS   50u
-#define LEVEL_LOOK_MS  1000u /* all members must know what users are */
+#define REFUSED_MS     1000u
 #define ERR_CLOSING    "UNKNOWN outcome: this node is shutting down before the operation on the ACL file has finished"
 #define ERR_NO_FILE                                                                                                    \
     "ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER " \
@@ -83,29 +83,17 @@ static void warn_if_empty(const char *path, const struct hf_buf *users)
         HF_LOG_WARN("operate", "the ACL file has no users", "file=%s", path);
 }
 
-static bool needs_higher_level(const struct file_call *c)
-{
-    const struct hf_rights_passwords *p = hf_rights_passwords(c->o->config.rights);
-    struct hf_acl_user *u = hf_acl_default_among(hf_buf_slice(&c->users));
-    bool revokes = hf_passwords_user_revokes(u, p->own) || hf_passwords_user_revokes(u, p->state.cluster);
-
-    hf_acl_user_free(u);
-    return revokes && p->level == HF_LEVEL_RIGHTS;
-}
-
 static void on_file_read(struct hf_job *job)
 {
     struct file_call *c = job->data;
 
-    if (c->rc == 0 && !needs_higher_level(c)) {
+    if (c->rc == 0) {
         warn_if_empty(c->o->aclfile, &c->users);
         hf_buf_reserve(&c->users, 1);
         submit(c->o, HF_COMMAND_USERS, "all", hf_buf_slice(&c->users), on_replaced, c);
         return;
     }
-    if (c->rc == 0)
-        hf_reply_error(&c->op->reply, HF_ERR_REVOCATION_LEVEL);
-    else if (c->error.len != 0)
+    if (c->error.len != 0)
         hf_reply_errorf(&c->op->reply,
                         "ERR %s, %.*s. WARNING: ACL errors detected, no change to the previously active "
                         "ACL rules was performed",
@@ -209,31 +197,17 @@ static void serve(struct hf_operator *o)
     o->is_serving = true;
 }
 
-/* Below this level no member of the cluster could have users, so it goes on as it was. Any other refusal would leave
- * `default` with all rights: then nobody is served. */
-static void on_refused(struct hf_operator *o, struct hf_slice error)
-{
-    bool is_too_early = hf_state_level(o->state) < HF_LEVEL_RIGHTS;
-
-    if (!o->is_refusal_told)
-        HF_LOG_WARN("operate",
-                    is_too_early ? "the users of the ACL file have not been stored in the cluster yet"
-                                 : "no client is served, because the cluster refuses the users of the ACL file",
-                    "reason=\"%.*s\"", (int)error.len, (const char *)error.ptr);
-    o->is_refusal_told = true;
-    if (is_too_early)
-        serve(o);
-}
-
 static void on_imported(void *data, const struct hf_dispatch_req *req, struct hf_slice error)
 {
     struct hf_operator *o = data;
     bool is_refused = error.len != 0 && hf_operate_is_definite(req->outcome);
 
     o->are_users_there = error.len == 0;
-    if (is_refused)
-        on_refused(o, error);
-    o->env->timer_start(o->env, &o->first_users_timer, is_refused ? LEVEL_LOOK_MS : TRY_AGAIN_MS);
+    if (is_refused && !o->is_refusal_told) /* `default` would have all permissions without the users */
+        HF_LOG_WARN("operate", "no client is served, because the cluster refuses the users of the ACL file",
+                    "reason=\"%.*s\"", (int)error.len, (const char *)error.ptr);
+    o->is_refusal_told |= is_refused;
+    o->env->timer_start(o->env, &o->first_users_timer, is_refused ? REFUSED_MS : TRY_AGAIN_MS);
 }
 
 /* While an upgrade is held, a start does not apply the file. */
@@ -252,11 +226,8 @@ static void on_default_user(void *data, const struct hf_dispatch_req *req, struc
 {
     struct hf_operator *o = data;
 
-    if (error.len == 0) {
+    if (error.len == 0)
         hf_buf_put(&o->leaders_default, req->reply.buf.data, req->reply.buf.len);
-    } else if (req->outcome == HF_OUTCOME_UNSUPPORTED) { /* a release without users */
-        o->has_leader_no_users = true;
-    }
     o->env->timer_start(o->env, &o->first_users_timer, error.len == 0 ? 0 : TRY_AGAIN_MS);
 }
 
@@ -269,7 +240,7 @@ static bool knows_default_user(const struct hf_operator *o)
     hf_rights_show_default(o->config.rights, &ours);
     is_same = hf_slice_eq(hf_buf_slice(&ours.buf), hf_buf_slice(&o->leaders_default));
     hf_reply_free(&ours);
-    return is_same || o->has_leader_no_users;
+    return is_same;
 }
 
 /* Until this node knows of users, its file's or others, and has caught up with the leader. */
@@ -279,7 +250,7 @@ static void look_at_users(struct hf_operator *o)
         bool is_behind = o->config.rights != NULL && hf_state_reported_index(o->state) < o->leader_index;
         bool is_pending = hf_operate_configured_is_pending(o);
 
-        if (is_behind && o->leaders_default.len == 0 && !o->has_leader_no_users) {
+        if (is_behind && o->leaders_default.len == 0) {
             submit(o, "acl", "getuser", hf_slice_str("default"), on_default_user, o);
             return;
         }

@@ -27,8 +27,7 @@ void hf_operate_zones_record(struct hf_operator *o)
     struct hf_buf text = {0};
 
     /* Until the entries of earlier terms are applied, the record may lack a dead member. */
-    if (o->is_recording_zones || hf_state_level(o->state) < HF_LEVEL_ZONES || own_index == 0 ||
-        hf_state_applied_index(o->state) < own_index)
+    if (o->is_recording_zones || own_index == 0 || hf_state_applied_index(o->state) < own_index)
         return;
     if (hf_consensus_put_zones(o->consensus, &text)) {
         struct hf_slice words[] = {hf_slice_str(HF_COMMAND_SETTING), hf_slice_str(SETTING_ZONES), hf_buf_slice(&text)};

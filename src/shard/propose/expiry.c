@@ -24,9 +24,8 @@ static void check_due(struct hf_proposer *p)
         hf_counter_add(p->ticks_total, 1);
         return;
     }
-    /* Below HF_LEVEL_CLOCK the clock may run a tenth faster than the timer. */
     sleep_ms = (uint64_t)(p->due_ms - now_ms);
-    sleep_ms = sleep_ms > TICK_SLEEP_MAX_MS ? TICK_SLEEP_MAX_MS : sleep_ms * 10 / 11 + 1;
+    sleep_ms = sleep_ms > TICK_SLEEP_MAX_MS ? TICK_SLEEP_MAX_MS : sleep_ms;
     p->env->timer_start(p->env, &p->due_timer, sleep_ms);
 }
 

@@ -1,7 +1,7 @@
 /* internal.h: the proposer's state, private to this folder.
  *
  *   propose.c   batches, from a planned command to its reply
- *   time.c      the cluster's clock on this node, using the arithmetic of clock.c and logclock.c
+ *   time.c      the cluster's clock on this node, using the arithmetic of clock.c
  *   expiry.c    ticks for keys that are due
  *   gather.c    how long a batch stays open */
 #ifndef HF_PROPOSE_INTERNAL_H
@@ -10,7 +10,6 @@
 #include "base/list.h"
 #include "propose/clock.h"
 #include "propose/gather.h"
-#include "propose/logclock.h"
 #include "propose/propose.h"
 
 struct hf_proposer {
@@ -37,15 +36,9 @@ struct hf_proposer {
     uint64_t log_term;   /* of the latest committed entry; initially this node's term */
     bool is_clock_open;
     int64_t wall_offset_ms; /* the wall clock minus this clock, according to the log */
-    bool has_wall_offset;
     struct hf_timer wall_timer;
     struct hf_propose_req wall_tick;
     bool is_wall_tick_pending;
-
-    /* Below HF_LEVEL_CLOCK: the clock of the older releases that are still in the cluster. */
-    struct hf_logclock old_clock;
-    int64_t old_offset_ms;
-    uint64_t old_offset_read_us;
     int64_t log_time_ms; /* of the committed entries */
 
     int64_t due_ms;

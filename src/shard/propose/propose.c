@@ -308,8 +308,8 @@ static struct hf_log_entry *seal_batch(struct hf_proposer *p, struct batch *b)
     hf_senders_finish(&b->senders, &b->writer);
     if (b->marks_term != 0)
         hf_marks_finish(&b->marks, &b->writer);
-    if (hf_state_level(p->state) >= HF_LEVEL_MASKED_CRC)
-        hf_entry_mask_checksum(&b->writer);
+
+    hf_entry_mask_checksum(&b->writer);
     /* Never 0, which is what a batch without a proposal has. */
     b->nonce = hf_trace_nonce(b->trace, hf_prng_next(&p->prng));
     return hf_entry_finish(&b->writer, b->nonce, stamp_ms, hf_prng_next(&p->prng));

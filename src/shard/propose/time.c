@@ -6,53 +6,20 @@
 
 #include <inttypes.h>
 
-/* The voters' clocks are asked for their median no more often than this. */
-#define OFFSET_AGE_US 100000u
 /* How often a leader that has nothing to write looks whether the wall clocks were set. */
 #define WALL_LOOK_MS 100u
+/* An implausible downtime within this is an ordinary difference between clocks. */
+#define SKEW_MS 1000
 
 static uint64_t boot_us(struct hf_proposer *p)
 {
     return p->env->boot_ns(p->env) / 1000;
 }
 
-/* Whether durations are counted here. A node of an older release reads no offset in the log; so once there is one, or a
- * leader has told what it counts, all can. */
-static bool is_counting(const struct hf_proposer *p)
-{
-    return p->clock.is_known || p->has_wall_offset || hf_state_level(p->state) >= HF_LEVEL_CLOCK;
-}
-
-static int64_t old_clock_ms(struct hf_proposer *p, uint64_t now_us)
-{
-    if (now_us - p->old_offset_read_us >= OFFSET_AGE_US) {
-        p->old_offset_ms = hf_consensus_clock_offset_ms(p->consensus);
-        p->old_offset_read_us = now_us;
-    }
-    return hf_logclock_now(&p->old_clock, p->env->wall_ms(p->env), p->old_offset_ms, now_us);
-}
-
-/* From here on this leader's clock is the cluster's. */
-static void begin_clock(struct hf_proposer *p)
-{
-    p->clock_term = p->term;
-    hf_consensus_tell_clock(p->consensus);
-}
-
 static int64_t leader_clock_ms(struct hf_proposer *p)
 {
-    uint64_t now_us = boot_us(p);
-
-    HF_ASSERT(p->is_clock_open);
-    if (!p->clock.is_known) {
-        int64_t now_ms = old_clock_ms(p, now_us);
-
-        if (!is_counting(p))
-            return now_ms;
-        hf_clock_set(&p->clock, now_ms, now_us); /* the level rose while this node leads */
-        begin_clock(p);
-    }
-    return hf_clock_now(&p->clock, now_us);
+    HF_ASSERT(p->is_clock_open && p->clock.is_known);
+    return hf_clock_now(&p->clock, boot_us(p));
 }
 
 /* By how much the log's idea of the wall clock is wrong, if by enough to correct it. */
@@ -60,7 +27,7 @@ static int64_t wall_error_ms(struct hf_proposer *p, int64_t now_ms)
 {
     int64_t wall_ms, error_ms;
 
-    if (!p->clock.is_known || __builtin_add_overflow(now_ms, p->wall_offset_ms, &wall_ms))
+    if (__builtin_add_overflow(now_ms, p->wall_offset_ms, &wall_ms))
         return 0;
     error_ms = hf_consensus_wall_ahead_ms(p->consensus, wall_ms);
     return error_ms > HF_CLOCK_TOLERANCE_MS || error_ms < -HF_CLOCK_TOLERANCE_MS ? error_ms : 0;
@@ -71,10 +38,14 @@ static void count_from_wall(struct hf_proposer *p, uint64_t now_us)
 {
     int64_t last_ms = p->log_time_ms, ahead_ms, passed_ms;
 
+    if (last_ms == 0) { /* an empty log begins now */
+        hf_clock_set(&p->clock, p->env->wall_ms(p->env) + hf_consensus_clock_offset_ms(p->consensus), now_us);
+        return;
+    }
     ahead_ms = hf_consensus_wall_ahead_ms(p->consensus, last_ms + p->wall_offset_ms);
-    passed_ms = last_ms == 0 ? ahead_ms : hf_clock_passed_ms(ahead_ms); /* 0: an empty log begins now */
+    passed_ms = hf_clock_passed_ms(ahead_ms);
     hf_clock_set(&p->clock, last_ms + passed_ms, now_us);
-    if (passed_ms == ahead_ms || !hf_logclock_is_off(ahead_ms))
+    if (passed_ms == ahead_ms || (ahead_ms >= -SKEW_MS && ahead_ms <= SKEW_MS))
         HF_LOG_INFO("propose", "log time resumes from the last entry and the wall clocks", "passed_ms=%" PRId64,
                     passed_ms);
     else
@@ -90,17 +61,12 @@ static void open_clock(struct hf_proposer *p)
     uint64_t now_us = boot_us(p);
 
     p->is_clock_open = true;
-    if (p->clock.is_known) {
+    if (p->clock.is_known)
         hf_clock_raise(&p->clock, p->log_time_ms, now_us);
-        begin_clock(p);
-    } else if (is_counting(p)) {
+    else
         count_from_wall(p, now_us);
-        begin_clock(p);
-    } else {
-        p->old_offset_ms = hf_consensus_clock_offset_ms(p->consensus);
-        p->old_offset_read_us = now_us;
-        hf_logclock_start(&p->old_clock, p->log_time_ms, p->env->wall_ms(p->env), p->old_offset_ms, now_us);
-    }
+    p->clock_term = p->term; /* from here on this leader's clock is the cluster's */
+    hf_consensus_tell_clock(p->consensus);
     p->env->timer_start(p->env, &p->wall_timer, WALL_LOOK_MS);
     p->env->post(p->env, &p->flush_task);
     p->env->post(p->env, &p->due_task);
@@ -147,8 +113,6 @@ static void note_stamp(struct hf_proposer *p, int64_t stamp_ms)
         return;
     p->log_time_ms = stamp_ms;
     hf_clock_raise(&p->clock, stamp_ms, now_us);
-    if (p->leads && p->is_clock_open && !p->clock.is_known)
-        hf_logclock_raise(&p->old_clock, stamp_ms);
 }
 
 /* A wall clock that is set while nothing is written must be in the log too: that is all that will be known of the time
@@ -181,7 +145,6 @@ int64_t hf_propose_stamp(struct hf_proposer *p, struct hf_entry_writer *writer)
         HF_LOG_INFO("propose", "the wall clocks have changed: adjusting the offset for absolute times",
                     "by_ms=%" PRId64 " offset_ms=%" PRId64, error_ms, p->wall_offset_ms + error_ms);
         p->wall_offset_ms += error_ms;
-        p->has_wall_offset = true;
         hf_entry_set_offset(writer, p->wall_offset_ms);
     }
     return stamp_ms;
@@ -192,10 +155,8 @@ void hf_propose_time_on_commit(struct hf_proposer *p, uint64_t term, const struc
     p->log_term = term;
     if (header)
         note_stamp(p, header->stamp_ms);
-    if (header && header->has_offset && !is_own) { /* ours are known, and later ones may be under way */
+    if (header && header->has_offset && !is_own) /* ours are known, and later ones may be under way */
         p->wall_offset_ms = header->offset_ms;
-        p->has_wall_offset = true;
-    }
     if (p->leads && !p->is_clock_open && term == p->term)
         open_clock(p);
 }
@@ -203,7 +164,7 @@ void hf_propose_time_on_commit(struct hf_proposer *p, uint64_t term, const struc
 void hf_propose_on_swap(struct hf_proposer *p, int64_t log_time_ms)
 {
     note_stamp(p, log_time_ms);
-    p->has_wall_offset = hf_state_wall_offset(p->state, &p->wall_offset_ms);
+    (void)hf_state_wall_offset(p->state, &p->wall_offset_ms);
 }
 
 void hf_propose_time_on_role(struct hf_proposer *p)
@@ -219,7 +180,7 @@ void hf_propose_time_init(struct hf_proposer *p, int64_t log_time_ms)
 {
     p->log_time_ms = log_time_ms;
     p->log_term = hf_consensus_term(p->consensus);
-    p->has_wall_offset = hf_state_wall_offset(p->state, &p->wall_offset_ms);
+    (void)hf_state_wall_offset(p->state, &p->wall_offset_ms);
     p->wall_tick = (struct hf_propose_req){.data = p, .cb = on_wall_tick};
     p->wall_timer = (struct hf_timer){.data = p, .cb = on_wall_timer, .is_lax = true};
 }

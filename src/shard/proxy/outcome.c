@@ -66,9 +66,6 @@ static const struct {
     [HF_CAUSE_TOO_LARGE_TO_FORWARD] =
         {HF_OUTCOME_TOO_LARGE, "ERR the command is too large to be forwarded to the leader; it was not executed", NULL},
     [HF_CAUSE_LOADING] = {HF_OUTCOME_NO_LEADER, HF_ERR_LOADING, NULL},
-    [HF_CAUSE_LEVEL] =
-        {HF_OUTCOME_NEEDS_LEVEL, "ERR the command was not executed: it needs feature level ",
-         ", and not all members of the cluster have reported a release that supports it; upgrade and start them first"},
     [HF_CAUSE_HELD] = {HF_OUTCOME_NEEDS_LEVEL, "ERR the command was not executed: it needs feature level ",
                        ", and " HF_LEVEL_HELD_TEXT},
     [HF_CAUSE_MISROUTED] = {HF_OUTCOME_MISROUTED,

@@ -17,7 +17,6 @@ enum hf_outcome {
     HF_OUTCOME_DENIED, /* the user lacks a permission */
     HF_OUTCOME_TOO_LARGE,
     HF_OUTCOME_NEEDS_LEVEL, /* the cluster's feature level is too low */
-    HF_OUTCOME_UNSUPPORTED, /* the other node runs a release that lacks the command */
     HF_OUTCOME_NEEDS_LOGIN, /* the client has not logged in, or its login has failed; set only by a front */
     HF_OUTCOME_MISROUTED,   /* the shard does not serve the slot; a router resends the command */
 };
@@ -40,8 +39,7 @@ enum hf_cause {
     HF_CAUSE_TOO_LARGE_FOR_LOG,
     HF_CAUSE_TOO_LARGE_TO_FORWARD,
     HF_CAUSE_LOADING,
-    HF_CAUSE_LEVEL, /* detail: the required level */
-    HF_CAUSE_HELD,  /* likewise */
+    HF_CAUSE_HELD, /* detail: the required level */
     HF_CAUSE_MISROUTED,
     HF_CAUSE_CROSS_SLOT,
     HF_CAUSE_SOME_SHARDS,

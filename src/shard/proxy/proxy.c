@@ -6,9 +6,9 @@
  *   1 CALL           u64 connection, u64 sequence, u64 term, u32 n >= 1, then n words (wire.h): u32 length, bytes
  *   2 REPLY          u64 connection, u64 sequence, u8 fate (1 answered, 2 refused), flat reply
  *   3 END            u64 connection
- *   4 CALL_INDEXED   as CALL, and the connection gets REPLY_INDEXED from now on (feature level 3)
+ *   4 CALL_INDEXED   as CALL, and the connection gets REPLY_INDEXED from now on
  *   5 REPLY_INDEXED  u64 connection, u64 sequence, u8 fate, u64 log index that the reply reflects, flat reply
- *   6 NAME           u64 random name of the stream, not 0; the leader marks all later calls (feature level 8)
+ *   6 NAME           u64 random name of the stream, not 0; the leader marks all later calls
  *
  * `connection` is the client's number on the calling node. `sequence` identifies the call in the life of a process, and
  * increases on a stream. Its low CELL_BITS are the call's position in the caller's table, so a reply matches exactly

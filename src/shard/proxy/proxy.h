@@ -38,14 +38,14 @@ struct hf_proxy_call {
     void (*cb)(struct hf_proxy_call *call, enum hf_proxy_fate fate, struct hf_slice reply);
     const struct hf_request *request; /* in: borrowed until the sending function returns; may be NULL */
     bool is_write;                    /* in */
-    bool is_light;        /* in: its sender has little in flight, so it may use the reserve beyond the window */
-    bool wants_index;     /* in: the other node has feature level 3, and may report the index that a reply reflects */
-    bool wants_mark;      /* in: the cluster has HF_LEVEL_MARKS, so the stream is named */
-    struct hf_buf memory; /* in: an empty buffer for the record of a large command; the sending function frees it */
-    enum hf_outcome outcome;      /* out, with ANSWERED; the reply contains the error message */
-    uint64_t index;               /* out, with ANSWERED: the log index that the reply reflects; 0 = not reported */
-    size_t bytes;                 /* out: of its record */
-    bool is_sent;                 /* out: it has left this node */
+    bool is_light;           /* in: its sender has little in flight, so it may use the reserve beyond the window */
+    bool wants_index;        /* in: the other node should report the index that a reply reflects */
+    bool wants_mark;         /* in: the stream is named, so that the leader marks the call */
+    struct hf_buf memory;    /* in: an empty buffer for the record of a large command; the sending function frees it */
+    enum hf_outcome outcome; /* out, with ANSWERED; the reply contains the error message */
+    uint64_t index;          /* out, with ANSWERED: the log index that the reply reflects; 0 = not reported */
+    size_t bytes;            /* out: of its record */
+    bool is_sent;            /* out: it has left this node */
     uint64_t sequence, stream_id; /* out; the latter is 0 while the stream has no name */
     /* private */
     struct hf_list_node in_stream;

@@ -169,7 +169,6 @@ enum hf_outcome hf_wire_outcome(struct hf_slice reply)
         {"NOPERM ", HF_OUTCOME_DENIED},
         {"ERR the command is too large ", HF_OUTCOME_TOO_LARGE},
         {"ERR the command was not executed: it needs feature level ", HF_OUTCOME_NEEDS_LEVEL},
-        {"ERR unknown command '", HF_OUTCOME_UNSUPPORTED},
     };
     struct hf_reader in = hf_reader(reply);
     struct hf_slice text;

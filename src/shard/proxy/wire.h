@@ -5,9 +5,9 @@
  *   COMMAND   [_trace id] [_as user index] [_shards n] [_wait header] [_in carrier | _in-read carrier] arguments...
  *   ASK       [_as user index] _node arguments...
  *   LEAVE     _leave
- *   ABANDON   _abandon   (releases before feature level 7 answer it as an unknown command, which is ignored)
+ *   ABANDON   _abandon
  *   TELL      _tell bytes
- *   FENCE     _fence id   (the u64 name of a stream; feature level 8)
+ *   FENCE     _fence id   (the u64 name of a stream)
  *   INQUIRY   _marks id   (likewise; the call has an index in place of its term)
  *
  * An outcome other than REPLIED is an error reply with the Redis message, and is recognized by the start of that. */

@@ -42,8 +42,7 @@ void holders_update_limits(struct hf_quota *q)
     struct holders *all = &q->holders;
     const struct hf_quota_disks *disks = &q->disks;
 
-    all->is_divided = (disks->step | disks->topics | disks->tables) != 0 && hf_tenants_count(q->parts.rights) != 0 &&
-                      hf_state_level(q->parts.state) >= HF_LEVEL_SHARES;
+    all->is_divided = (disks->step | disks->topics | disks->tables) != 0 && hf_tenants_count(q->parts.rights) != 0;
     all->max_bytes = limit_at(disks->free_bytes_min, disks->step);
     all->reserve_max_bytes = hf_min_u64(all->max_bytes, disks->keys_bytes / RESERVE_SHARES);
 }

@@ -118,7 +118,7 @@ static void record_shortage(struct hf_quota *q)
 {
     struct hf_buf value = {0};
 
-    if (q->term == 0 || q->topics.current_ns == 0 || hf_state_level(q->parts.state) < HF_LEVEL_QUOTAS)
+    if (q->term == 0 || q->topics.current_ns == 0)
         return;
     put_shortage(q, &value);
     if (!hf_slice_eq(hf_buf_slice(&value), hf_buf_slice(q->n_proposed != 0 ? &q->proposed : &q->applied)))

@@ -5,7 +5,7 @@
  *
  * report = u32 shard, u64 term, u64 version, u64 bytes of all topics, u64 SQL pages, (bytes topic, u64 its bytes)...
  *
- * The keys are listed under a name that no topic can have, so release 0.4.0 ignores them:
+ * The keys are listed under a name that no topic can have:
  * '/', u8 is_fixed, u8 policy, u8 n_shards. */
 #include "apply/limit.h"
 #include "command/usage.h"
@@ -35,9 +35,8 @@ static uint32_t own_shard(const struct hf_quota *q)
 static const struct hf_map *map_to_report_to(const struct hf_quota *q)
 {
     const struct hf_map *map = hf_state_map(q->parts.state);
-    bool has_limit =
-        (q->limits.topic_bytes | q->limits.topics_bytes | q->limits.sql_bytes) != 0 ||
-        (hf_state_limit(q->parts.state)->bytes != 0 && hf_state_level(q->parts.state) >= HF_LEVEL_ISOLATION);
+    bool has_limit = (q->limits.topic_bytes | q->limits.topics_bytes | q->limits.sql_bytes) != 0 ||
+                     hf_state_limit(q->parts.state)->bytes != 0;
 
     return has_limit && q->term != 0 && !q->is_stopped && map != NULL && map->n_shards > 1 &&
                    own_shard(q) < map->n_shards

@@ -76,6 +76,8 @@ struct hf_replica {
     struct hf_gauge *applied_gauge, *durable_gauge;
     int64_t last_commit_ms;
     uint64_t durable_index, last_leader_id;
+    uint64_t led_term;    /* 0 unless this node leads and may propose */
+    bool is_level_served; /* when the listeners last heard of the role */
 };
 
 /* Sets the gauges of the second site, which INFO also reads. */

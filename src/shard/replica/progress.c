@@ -11,9 +11,6 @@
 #define ABSENCE_MS 5000u
 #define WATCH_MS   1000u
 #define RETRY_MS   50u
-/* A leader announces its feature level every second. One that still refuses read indexes after this many attempts does
- * not support them. */
-#define REFUSALS_MAX (2000u / RETRY_MS)
 
 struct hf_progress {
     struct hf_env *env;
@@ -22,7 +19,6 @@ struct hf_progress {
     struct hf_timer timer;
     struct hf_read_index request;
     bool is_asking;
-    uint32_t n_refusals;
     uint64_t goal;       /* the index to apply; 0 = not known yet */
     uint64_t copy_index; /* of the last copy that was offered */
     uint64_t contact_ms; /* when the node last had a leader */
@@ -38,11 +34,8 @@ static void on_index(struct hf_read_index *request, int rc)
     struct hf_progress *p = request->data;
 
     p->is_asking = false;
-    p->n_refusals = rc == HF_E_VERSION ? p->n_refusals + 1 : 0;
     if (rc == 0)
         p->goal = request->index;
-    else if (p->n_refusals >= REFUSALS_MAX)
-        p->goal = hf_consensus_deliverable_index(p->consensus);
     if (p->goal == 0)
         p->env->timer_start(p->env, &p->timer, RETRY_MS);
 }

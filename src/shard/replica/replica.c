@@ -4,6 +4,7 @@
 #include "apply/halt.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "entry/level.h"
 #include "records/owner.h"
 #include "replica/internal.h"
 
@@ -68,6 +69,15 @@ static bool is_serving(const struct hf_replica *node)
     return hf_healer_is_serving(node->healer) && !node->role.is_foreign;
 }
 
+/* Below the floor, the leader's only duty is to raise the level (R26). */
+static void report_role(struct hf_replica *node)
+{
+    node->is_level_served = hf_level_is_served(hf_state_level(node->state));
+    for (const struct hf_replica_listener *l = node->listeners; l < node->listeners + node->n_listeners; l++)
+        if (l->on_role)
+            l->on_role(l->part, node->is_level_served || l->on_role == hf_operator_on_role ? node->led_term : 0);
+}
+
 static void on_role(void *data, enum hf_role role, uint64_t term, uint64_t leader_id)
 {
     struct hf_replica *node = data;
@@ -78,9 +88,8 @@ static void on_role(void *data, enum hf_role role, uint64_t term, uint64_t leade
         role = HF_ROLE_FOLLOWER; /* a node under repair, or with the state of its parent, must not propose */
     hf_propose_on_role(node->proposer, role, term);
     hf_dispatcher_on_role(node->dispatcher);
-    for (uint32_t i = 0; i < node->n_listeners; i++)
-        if (node->listeners[i].on_role)
-            node->listeners[i].on_role(node->listeners[i].part, role == HF_ROLE_LEADER ? term : 0);
+    node->led_term = role == HF_ROLE_LEADER ? term : 0;
+    report_role(node);
     report_leader(node);
 }
 
@@ -332,7 +341,9 @@ static void on_setting(void *data, struct hf_slice name, struct hf_slice value)
         if (node->listeners[i].on_setting)
             node->listeners[i].on_setting(node->listeners[i].part, name, value);
     hf_role_on_setting(node, name);
-    report_leader(node); /* what may be sent to the leader depends on the feature level */
+    if (node->led_term != 0 && node->is_level_served != hf_level_is_served(hf_state_level(node->state)))
+        report_role(node);
+    report_leader(node); /* readiness depends on the feature level */
 }
 
 static void on_user(void *data, struct hf_slice name, struct hf_slice text)

@@ -1,12 +1,14 @@
 /* status.c: collects the status of a node from its parts, and decides whether the node is ready. */
 #include "base/mem.h"
 #include "consensus/zones.h"
+#include "entry/level.h"
 #include "map/recovery.h"
 #include "members/refusals.h"
 #include "mesh/outage.h"
 #include "replica/internal.h"
 #include "tables/tables.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #define COPIES_MAX 8u
@@ -125,6 +127,11 @@ static void fill_readiness(struct hf_replica *node, struct status_block *b)
     s->serves_only_others = !node->has_failed && !is_damaged && !hf_consensus_is_superseded(node->consensus) &&
                             hf_mesh_serves_only_others(node->mesh);
     s->unready = hf_progress_check(node->progress, lag, sizeof lag);
+    if (s->unready == 0 && !hf_level_is_served(s->level)) {
+        s->unready = HF_UNREADY_BEHIND;
+        snprintf(lag, sizeof lag, "the state has feature level %" PRIu32 ", and the leader has not raised it yet",
+                 s->level);
+    }
     if (hf_space_is_excused(node->space)) {
         s->unready |= HF_UNREADY_BEHIND;
         lag[0] = 0; /* it is not catching up */

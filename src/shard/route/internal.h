@@ -94,8 +94,8 @@ struct hf_route {
 struct hf_lane *route_lane(struct hf_route *route, uint32_t shard);
 /* Opens a lane for hf_lane_call, which has no order with the route's commands. */
 struct hf_lane *route_open_side_lane(struct hf_route *route, uint32_t shard);
-/* Reports whether there are several shards, and this one has the feature level. */
-bool route_has_level(const struct hf_router *r, uint32_t shard, uint32_t level);
+/* Reports whether there are several shards, including this one. */
+bool route_has_shard(const struct hf_router *r, uint32_t shard);
 /* Queues a command before route->first, with its position in the order and its time limit. */
 void route_prepend(struct hf_route *route, struct hf_dispatch_req *req);
 /* Removes route->first. It must later go to route_pass: to run, or with a result only to be delivered. */
@@ -172,7 +172,7 @@ bool groups_start(struct hf_route *route);
 void groups_free(struct hf_route *route);
 
 /* leases.c. These concern route->first, which must have a user. */
-bool route_leases_need_check(struct hf_route *route, const struct hf_map *map);
+bool route_leases_need_check(struct hf_route *route);
 /* Like route_start_in_slot. Call it as long as the function above returns true. */
 bool route_leases_check(struct hf_route *route);
 void route_leases_free(struct hf_route *route);

@@ -213,7 +213,7 @@ static bool note_use(void *data, const struct hf_command *row, const struct hf_a
     return false;
 }
 
-bool route_leases_need_check(struct hf_route *route, const struct hf_map *map)
+bool route_leases_need_check(struct hf_route *route)
 {
     const struct hf_dispatch_req *req = route->first;
     uint64_t from;
@@ -221,7 +221,7 @@ bool route_leases_need_check(struct hf_route *route, const struct hf_map *map)
 
     if (route->leases != NULL)
         return route->leases->step != ALLOWED;
-    if (req->user->acl == NULL || map->shards[0].level < HF_LEVEL_OWNERS)
+    if (req->user->acl == NULL)
         return false;
     if (req->command != route->router->leases) {
         (void)hf_nested_find(req->command, &req->args, note_use, route);

@@ -104,11 +104,11 @@ struct hf_lane *route_open_side_lane(struct hf_route *route, uint32_t shard)
     return lane;
 }
 
-bool route_has_level(const struct hf_router *r, uint32_t shard, uint32_t level)
+bool route_has_shard(const struct hf_router *r, uint32_t shard)
 {
     const struct hf_map *map = hf_mesh_map(r->parts.mesh);
 
-    return hf_map_is_sharded(map) && shard < map->n_shards && map->shards[shard].level >= level;
+    return hf_map_is_sharded(map) && shard < map->n_shards;
 }
 
 /* Returns a lane other than `except` for which the test has this result, or NULL. */
@@ -401,7 +401,7 @@ static bool start_sharded(struct hf_route *route, const struct hf_map *map)
     HF_ASSERT(route->first->context.carrier.realm == 0); /* a tenant's keys do not choose its shard (R583) */
     if (route->every)
         return route_start_everywhere(route, map);
-    if (route->first->user && !route->first->user->may_all && route_leases_need_check(route, map))
+    if (route->first->user && !route->first->user->may_all && route_leases_need_check(route))
         return route_leases_check(route);
     if (slot == HF_SLOT_TOPICS)
         return topics_start(route, map);
@@ -707,11 +707,6 @@ void hf_route_set_ready_cb(struct hf_route *route, void (*on_ready)(void *data),
 uint64_t hf_route_token(const struct hf_route *route)
 {
     return hf_lane_token(route->own);
-}
-
-bool hf_route_is_token_known(const struct hf_route *route)
-{
-    return hf_lane_is_token_known(route->own);
 }
 
 struct hf_lane *hf_route_own_lane(const struct hf_route *route)

@@ -53,7 +53,6 @@ bool hf_route_is_full(const struct hf_route *route);
 void hf_route_set_ready_cb(struct hf_route *route, void (*on_ready)(void *data), void *data);
 /* The token is an index in the log of this node's shard. */
 uint64_t hf_route_token(const struct hf_route *route);
-bool hf_route_is_token_known(const struct hf_route *route);
 /* Returns the lane of this node's shard, for what the functions above do not offer. */
 struct hf_lane *hf_route_own_lane(const struct hf_route *route);
 

@@ -267,7 +267,7 @@ static void collect(struct hf_route *route, uint64_t shards, struct hf_slice sha
 
     s->asked = 0;
     for (uint32_t i = 0; i < HF_SHARDS_MAX; i++)
-        if ((shards >> i & 1) && route_has_level(r, i, HF_LEVEL_RELAY) && hf_mesh_reaches_leader(r->parts.mesh, i) &&
+        if ((shards >> i & 1) && route_has_shard(r, i) && hf_mesh_reaches_leader(r->parts.mesh, i) &&
             now_ms(r) >= r->scripts->silent_until_ms[i])
             s->asked |= UINT64_C(1) << i;
     s->collection = hf_collect(r, &(struct hf_args){words, 2}, s->asked, HF_READ_LINEARIZABLE, on_collected, route);
@@ -325,7 +325,7 @@ bool route_scripts_are_missing(struct hf_route *route, uint32_t shard)
     struct missing m = {.shard = shard};
     struct supply *s;
 
-    if (!route_has_level(route->router, shard, HF_LEVEL_RELAY))
+    if (!route_has_shard(route->router, shard))
         return false;
     m.all = scripts_of(route->router);
     if (route->supply && route->supply->shard != shard)

@@ -100,7 +100,7 @@ void route_sessions_note(struct hf_router *r, const struct hf_dispatch_req *req)
     struct recent *recent;
     struct hf_slice user;
 
-    if (!find_session(req, &session, &user) || !route_has_level(r, 0, HF_LEVEL_RELAY))
+    if (!find_session(req, &session, &user) || !route_has_shard(r, 0))
         return;
     if (u == NULL) {
         u = r->sessions = hf_calloc(1, sizeof *u);

@@ -43,8 +43,7 @@
  * has received. A source that loses leadership sends nothing, because the next leader may be able to use it.
  *
  * The blocks of topics are not in the database. Either end of a link may request them, and the other end replies in the
- * order of the requests. The first field is then a number that the requester chooses. Only a state of HF_LEVEL_TOPICS
- * has blocks, so an older release never receives these messages, or SEGMENTS.
+ * order of the requests. The first field is then a number that the requester chooses.
  *
  *   0x0b LIST       number, CURSOR: requests the next page of the blocks that the last commit names
  *   0x0c BLOCKS     number, u8 enum hf_transfer_page, the CURSOR of the next page, references

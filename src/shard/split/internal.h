@@ -76,7 +76,6 @@ struct survey {
     bool knows_all_idle;
     struct hf_slice idle; /* see survey_next_idle */
 
-    /* Release 0.4.0 omits these. */
     uint64_t topics_bytes;       /* of the local records. `bytes` lacks them if topics-dir is separate */
     struct hf_slice idle_topics; /* with SURVEY_MAP: (u64 store_id, u64 topics_free_bytes)... */
 };

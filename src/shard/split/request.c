@@ -37,7 +37,6 @@ struct request {
     struct hf_timer timer;
     next_fn *next;
     bool is_list;
-    bool is_leader_old;  /* its release has no surveys */
     struct hf_buf first; /* the reply of shard 0, from which its survey borrows */
     struct view view;
     struct asked asked[HF_SHARDS_MAX];
@@ -136,7 +135,6 @@ static void on_survey(void *data, struct hf_dispatch_req *req)
         r->first.len = 0;
         hf_buf_put(&r->first, reply.ptr, reply.len);
         reply = hf_buf_slice(&r->first);
-        r->is_leader_old = req->outcome == HF_OUTCOME_UNSUPPORTED;
     }
     *v = hf_malloc(sizeof **v);
     if (!survey_decode(reply, *v)) {
@@ -164,22 +162,12 @@ static bool begin_surveys(struct request *r, next_fn *next)
 
 static bool check_reachable(struct request *r, uint32_t shard)
 {
-    if (r->is_leader_old)
-        return REFUSE(r, "ERR the leader runs a release without shards; upgrade all members first");
     return r->view.surveys[shard] != NULL ||
            REFUSE(r, "TRYAGAIN the leader of shard %" PRIu32 " cannot be reached; nothing was changed", shard);
 }
 
-static bool check_levels(struct request *r, const struct survey *v)
+static bool check_ids(struct request *r, const struct survey *v)
 {
-    for (const struct survey_member *m = v->members; m < v->members + v->n_members; m++)
-        if (m->level != 0 && m->level < HF_LEVEL_SHARDS)
-            return REFUSE(r, "ERR member %s runs a release without shards; upgrade it first", m->node.name);
-    if (v->level < HF_LEVEL_SHARDS)
-        return REFUSE(r,
-                      "TRYAGAIN shards require feature level %u, which the cluster reaches when every member runs this "
-                      "release and is connected",
-                      (unsigned)HF_LEVEL_SHARDS);
     if (v->id_max >= HF_SHARD_IDS - 1)
         return REFUSE(r, "ERR a member has the id %" PRIu64 ", but with shards all ids must be below %u", v->id_max,
                       HF_SHARD_IDS - 1);
@@ -190,15 +178,11 @@ static bool check_levels(struct request *r, const struct survey *v)
 static bool check_shard(struct request *r)
 {
     return check_reachable(r, 0) && hf_map_step_check_shard(r->view.map, r->step.shard, &r->op->reply) &&
-           check_reachable(r, r->step.shard) && check_levels(r, r->view.surveys[r->step.shard]);
+           check_reachable(r, r->step.shard) && check_ids(r, r->view.surveys[r->step.shard]);
 }
 
 static bool reply_list(struct request *r)
 {
-    if (r->is_leader_old) {
-        r->view.surveys[0] = hf_malloc(sizeof(struct survey));
-        survey_guess(r->s, r->view.surveys[0]);
-    }
     list_reply(r->s, &r->view, &r->op->reply);
     return false;
 }
@@ -294,11 +278,6 @@ static bool spare(struct request *r)
 
     if (!check_shard(r))
         return false;
-    if (v->level < HF_LEVEL_MACHINES)
-        return REFUSE(r,
-                      "ERR spare machines require feature level %u, which the cluster reaches when every member runs "
-                      "this release and is connected",
-                      (unsigned)HF_LEVEL_MACHINES);
     snprintf(name, sizeof name, "%.*s", SHOWN(machine));
     if (hf_placement_lists(hf_settings_find(v->settings, HF_SETTING_SPARES), name))
         return submit(r, HF_OP_SHARD_SPARE);

@@ -133,11 +133,9 @@ bool survey_decode(struct hf_slice reply, struct survey *out)
     out->settings = hf_read_slice(&in);
     out->knows_all_idle = hf_read_u8(&in) != 0;
     out->idle = hf_read_slice(&in);
-    if (in.failed)
-        return false;
     out->topics_bytes = hf_read_u64(&in);
     out->idle_topics = hf_read_slice(&in);
-    return true;
+    return !in.failed;
 }
 
 /* ---- using a survey ------------------------------------------------------------------------------ */
@@ -411,7 +409,7 @@ static void ask_members(struct poll *p, uint64_t index, struct hf_reader ids)
         const struct survey_member *m = &p->survey.members[i];
         struct question q = {.number = p->number, .cleanup = p->flags & SURVEY_COMPACT ? cleanup_id(s) : 0};
 
-        if (!(m->flags & MEMBER_CONNECTED) || m->level < HF_LEVEL_SHARDS ||
+        if (!(m->flags & MEMBER_CONNECTED) || m->level == 0 ||
             ((p->flags & SURVEY_COMMIT) && !is_named(ids, m->node.id)))
             continue;
         q.commit_index = p->flags & SURVEY_COMMIT ? index : 0;

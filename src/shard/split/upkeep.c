@@ -111,9 +111,7 @@ static void dismiss(struct hf_splitter *s, const struct hf_map_node *node, const
 /* Returns the member for which a node should be recruited, or 0. */
 static uint64_t lost_voter(const struct hf_splitter *s)
 {
-    return hf_state_level(s->parts.state) >= HF_LEVEL_MACHINES && own_recruit(s).store_id == 0
-               ? hf_members_voter_without_spare(s->parts.consensus)
-               : 0;
+    return own_recruit(s).store_id == 0 ? hf_members_voter_without_spare(s->parts.consensus) : 0;
 }
 
 static void assign(struct hf_splitter *s, const struct recruit_search *h, const struct hf_idle_node *idle)

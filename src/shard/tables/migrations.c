@@ -96,8 +96,6 @@ enum hf_engine_migration hf_migration_of(struct hf_migrations m, const struct hf
 {
     struct record r;
 
-    if (hf_state_level(m.state) < HF_LEVEL_PRAGMAS) /* no pragma is recorded */
-        return HF_ENGINE_MAY_MIGRATE;
     if (!find_record(m, user, now_ms, &r))
         return is_full(m, now_ms) ? HF_ENGINE_MAY_MIGRATE : HF_ENGINE_NO_MIGRATION;
     return r.is_in_force ? HF_ENGINE_MIGRATES : HF_ENGINE_MAY_MIGRATE;
@@ -108,7 +106,7 @@ bool hf_migration_changes(struct hf_migrations m, const struct hf_rights_user *u
 {
     struct record r;
 
-    if (pragma == HF_ENGINE_NO_PRAGMA || hf_state_level(m.state) < HF_LEVEL_PRAGMAS || !may_migrate(user, m.database))
+    if (pragma == HF_ENGINE_NO_PRAGMA || !may_migrate(user, m.database))
         return false;
     if (pragma == HF_ENGINE_PRAGMA_OFF)
         return true;

@@ -65,7 +65,7 @@ static bool defer(struct hf_sql_writer *s)
 {
     const struct hf_open_transaction *open = &s->open;
 
-    if (!open->is_deferrable || hf_state_level(s->all->parts.state) < HF_LEVEL_DEFERRED)
+    if (!open->is_deferrable)
         return false;
     renew_snapshot(s);
     if (open->snapshot == NULL ||

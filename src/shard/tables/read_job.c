@@ -99,7 +99,6 @@ static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, 
                                             .may_check = q->may_check,
                                             .has_number_level = job->has_number_level,
                                             .checks_indexes = true,
-                                            .has_trigger_level = job->has_trigger_level,
                                             .has_rebuild_level = job->has_rebuild_level,
                                             .has_recursive_triggers =
                                                 job->snapshot->options & HF_PAGES_RECURSIVE_TRIGGERS,

@@ -52,13 +52,13 @@ struct hf_read_job {
     uint64_t node, id, turn;
     /* The snapshot of the transaction that is open in the engine and that the only query continues, or NULL. */
     struct hf_pages_snapshot *continued;
-    struct hf_slice reads; /* if not empty, the engine does not have that transaction, and opens it from these */
-    bool is_unread;        /* it then moves to `snapshot` */
-    bool is_deferred;      /* it can move to the writer */
-    const char *timeout;   /* as in hf_engine_caller, for the only query */
-    bool has_trigger_level, has_rebuild_level; /* as in hf_engine_caller */
-    bool shrinks;                              /* an engine whose transaction stays open frees its caches */
-    atomic_bool must_yield;                    /* set by the loop while the job runs; stops its query */
+    struct hf_slice reads;  /* if not empty, the engine does not have that transaction, and opens it from these */
+    bool is_unread;         /* it then moves to `snapshot` */
+    bool is_deferred;       /* it can move to the writer */
+    const char *timeout;    /* as in hf_engine_caller, for the only query */
+    bool has_rebuild_level; /* as in hf_engine_caller */
+    bool shrinks;           /* an engine whose transaction stays open frees its caches */
+    atomic_bool must_yield; /* set by the loop while the job runs; stops its query */
     /* out */
     const struct hf_query *opener; /* the query that has left a transaction open, or NULL */
     bool has_left_continued;       /* statements have run at `snapshot` instead */

@@ -947,7 +947,6 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
                                  .id = hf_prng_next(&r->prng) | 1};
     work->has_number_level = hf_state_level(r->config.state) >= HF_LEVEL_NUMBERS;
     work->limits.defers = hf_readers_defers(r);
-    work->has_trigger_level = hf_state_level(r->config.state) >= HF_LEVEL_TRIGGERS;
     work->has_rebuild_level = hf_state_level(r->config.state) >= HF_LEVEL_REBUILDS;
     reader->tier = tier;
     reader->transaction = NULL;
@@ -1190,7 +1189,7 @@ void hf_readers_forward(struct hf_readers *r, struct hf_dispatch_req *req)
 
 bool hf_readers_defers(const struct hf_readers *r)
 {
-    return r->config.limits->defers && hf_state_level(r->config.state) >= HF_LEVEL_DEFERRED;
+    return r->config.limits->defers;
 }
 
 bool hf_readers_has_deferred(const struct hf_readers *r, const struct hf_lane *lane, uint64_t id)

@@ -138,7 +138,7 @@ static void exchange(struct hf_timer *timer)
     hf_consensus_status(v->consensus, &status);
     is_complete = status.n_members != 0;
     for (const struct hf_consensus_member *s = status.members; s < status.members + status.n_members; s++) {
-        if (s->id == status.node_id || (s->level != 0 && s->level < HF_LEVEL_SQL) || find(v, s->id)->is_current)
+        if (s->id == status.node_id || find(v, s->id)->is_current)
             continue;
         is_complete = false;
         send_message(v, s->id, QUESTION, 0, hf_slice(NULL, 0));
@@ -206,7 +206,7 @@ uint32_t hf_versions_of(const struct hf_versions *v, uint64_t member)
     return 0;
 }
 
-struct hf_dialect_members hf_versions_of_voters(struct hf_versions *v, uint32_t level)
+struct hf_dialect_members hf_versions_of_voters(struct hf_versions *v)
 {
     uint64_t now_ms = v->env->boot_ms(v->env);
 
@@ -223,7 +223,6 @@ struct hf_dialect_members hf_versions_of_voters(struct hf_versions *v, uint32_t 
             hf_dialect_add_member(&v->voters, s->id, hf_versions_of(v, s->id));
         }
     }
-    v->voters.lack_functions = level < HF_LEVEL_DIALECT;
     return v->voters;
 }
 

@@ -22,8 +22,8 @@ void hf_versions_on_message(struct hf_versions *v, uint64_t member, struct hf_sl
 
 /* The version that another member has last announced; 0 = none since this node started. */
 uint32_t hf_versions_of(const struct hf_versions *v, uint64_t member);
-/* What a new schema may use, at this feature level. A change of the members can take 100 ms to appear. */
-struct hf_dialect_members hf_versions_of_voters(struct hf_versions *v, uint32_t level);
+/* What a new schema may use. A change of the members can take 100 ms to appear. */
+struct hf_dialect_members hf_versions_of_voters(struct hf_versions *v);
 
 enum hf_schema_verdict { HF_SCHEMA_ACCEPTED, HF_SCHEMA_PENDING, HF_SCHEMA_REFUSED };
 

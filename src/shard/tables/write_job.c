@@ -73,13 +73,8 @@ static bool has_left_transaction(struct hf_results results)
 /* A request that has committed nothing is described by its first statement, in `scratch`. */
 static struct hf_slice summarize(const struct hf_write_job *job, struct hf_slice list, struct hf_buf *scratch)
 {
-    struct hf_summary_item first;
-    struct hf_reader items;
-
-    if (job->level >= HF_LEVEL_UNDO && list.len != 0)
+    if (list.len != 0)
         return list;
-    if (hf_summary_open(list, &items) && hf_summary_next(&items, &first))
-        return first.text;
     hf_summary_condense(hf_sql_first_write(job->running->pipeline), scratch);
     return hf_buf_slice(scratch);
 }
@@ -375,9 +370,9 @@ void hf_write_job_run(struct hf_write_job *job)
     struct hf_engine_caller caller = {.limits = job->limits,
                                       .wall_ms = job->wall_ms,
                                       .is_disk_full = job->is_disk_full,
-                                      .may_vacuum = job->level >= HF_LEVEL_VACUUM,
                                       .checks_indexes = true,
-                                      .records_indexes = job->level >= HF_LEVEL_INDEXES,
+                                      .records_indexes = true,
+                                      .notes_schema = true,
                                       .has_number_level = job->level >= HF_LEVEL_NUMBERS,
                                       .voters = job->voters,
                                       .should_stop = should_stop,
@@ -404,7 +399,6 @@ void hf_write_job_run(struct hf_write_job *job)
         hf_engine_use(job->engine,
                       &(struct hf_engine_source){read_page, job, job->snapshot->state, job->snapshot->epoch},
                       job->applied);
-    caller.has_trigger_level = job->level >= HF_LEVEL_TRIGGERS;
     caller.has_rebuild_level = job->level >= HF_LEVEL_REBUILDS;
     caller.has_recursive_triggers = job->snapshot && (job->snapshot->options & HF_PAGES_RECURSIVE_TRIGGERS);
     if (job->snapshot && limit_size(job, &caller))

@@ -788,7 +788,7 @@ static void start_job(struct hf_sql_writer *s)
     copy_room(s, job);
     job->is_cautious = now_ms < s->cautious_until_ms;
     job->level = hf_state_level(s->all->parts.state);
-    job->voters = hf_versions_of_voters(s->all->versions, hf_state_level(s->all->parts.state));
+    job->voters = hf_versions_of_voters(s->all->versions);
     job->term = s->all->term;
     job->has_vacuum = s->n_vacuuming != 0;
     job->shrinks = hf_sql_writer_must_shrink(s);

@@ -101,7 +101,7 @@ struct scan {
     unsigned kinds;
     /* A feature is lacking if it is newer than this release, unless it is supplied. */
     unsigned release;
-    bool has_supplied, ignores_unsupplied;
+    bool ignores_unsupplied;
     /* The first such feature. */
     char feature[120];
     unsigned feature_release;
@@ -117,8 +117,8 @@ struct scan {
 static void note(struct scan *s, unsigned kind, struct addition a, const char *before, struct hf_slice name,
                  const char *after)
 {
-    if ((s->kinds & kind) == 0 || a.release <= s->release ||
-        (a.is_supplied ? s->has_supplied : s->ignores_unsupplied) || s->feature_release != 0)
+    if ((s->kinds & kind) == 0 || a.release <= s->release || a.is_supplied || s->ignores_unsupplied ||
+        s->feature_release != 0)
         return;
     snprintf(s->feature, sizeof s->feature, "%s%.*s%s", before, name.len < 60 ? (int)name.len : 60,
              name.len != 0 ? (const char *)name.ptr : "", after);
@@ -361,11 +361,8 @@ static bool have_same_release(const struct hf_dialect_members *members)
 static bool is_common(sqlite3 *db, struct hf_slice sql, unsigned kinds, const struct hf_dialect_members *members,
                       struct hf_buf *error)
 {
-    struct scan s = {.db = db,
-                     .kinds = kinds,
-                     .release = oldest_release(members),
-                     .has_supplied = !members->lack_functions,
-                     .ignores_unsupplied = have_same_release(members)};
+    struct scan s = {
+        .db = db, .kinds = kinds, .release = oldest_release(members), .ignores_unsupplied = have_same_release(members)};
 
     scan(&s, sql);
     if (s.feature_release == 0)
@@ -427,7 +424,7 @@ bool hf_dialect_check_statement(sqlite3_stmt *stmt, struct hf_slice sql, const s
     size_t len = error->len;
     struct hf_ddl ddl;
 
-    if (!members->lack_functions && have_same_release(members))
+    if (have_same_release(members))
         return true;
     if (!hf_ddl_parse(sql, &ddl))
         return check_command(stmt, members, error);
@@ -524,7 +521,7 @@ static unsigned suspected_kinds(const char *message)
 
 void hf_dialect_explain(struct hf_slice sql, struct hf_buf *message)
 {
-    struct scan s = {.release = library_release(), .has_supplied = true, .kinds = FUNCTIONS};
+    struct scan s = {.release = library_release(), .kinds = FUNCTIONS};
     char text[TEXT_BYTES_MAX];
 
     if (message->len == 0)

@@ -77,21 +77,20 @@ struct hf_engine_caller {
     enum hf_engine_migration migration;
     struct hf_dialect_members voters; /* a statement fails if one of them could not write its table */
     uint64_t wall_ms;                 /* `now`; 0 asks the engine's clock */
-    bool is_nested;            /* part of MULTI or the like: BEGIN, COMMIT, ROLLBACK, SAVEPOINT and RELEASE fail */
-    bool is_disk_full;         /* a transaction that makes the database larger fails with SQLITE_FULL */
-    bool may_vacuum;           /* the cluster has HF_LEVEL_VACUUM */
-    bool may_check;            /* PRAGMA integrity_check with an argument gets time for the whole database */
-    bool checks_indexes;       /* see hf_engine_verify_indexes */
-    bool records_indexes;      /* the cluster has HF_LEVEL_INDEXES */
-    uint32_t pages_max;        /* as is_disk_full beyond this size, unless it only deletes or drops; 0 = no limit */
-    uint32_t pages_cap;        /* likewise beyond this size, whatever it does; 0 = no limit */
-    const char *no_space;      /* the message for these; NULL = a general one */
-    const char *no_space_code; /* the code of that message; NULL = SQLITE_FULL */
-    const char *timeout;       /* the message if a time limit has ended the stream's transaction; otherwise NULL */
-    bool has_rebuild_level;    /* the cluster has HF_LEVEL_REBUILDS */
-    /* The cluster has HF_LEVEL_TRIGGERS; the default of the database for PRAGMA recursive_triggers. */
-    bool has_trigger_level, has_recursive_triggers;
-    bool has_number_level; /* the cluster has HF_LEVEL_NUMBERS */
+    bool is_nested;              /* part of MULTI or the like: BEGIN, COMMIT, ROLLBACK, SAVEPOINT and RELEASE fail */
+    bool is_disk_full;           /* a transaction that makes the database larger fails with SQLITE_FULL */
+    bool may_check;              /* PRAGMA integrity_check with an argument gets time for the whole database */
+    bool checks_indexes;         /* see hf_engine_verify_indexes */
+    bool records_indexes;        /* the database records what computed its indexes */
+    uint32_t pages_max;          /* as is_disk_full beyond this size, unless it only deletes or drops; 0 = no limit */
+    uint32_t pages_cap;          /* likewise beyond this size, whatever it does; 0 = no limit */
+    const char *no_space;        /* the message for these; NULL = a general one */
+    const char *no_space_code;   /* the code of that message; NULL = SQLITE_FULL */
+    const char *timeout;         /* the message if a time limit has ended the stream's transaction; otherwise NULL */
+    bool has_rebuild_level;      /* the cluster has HF_LEVEL_REBUILDS */
+    bool notes_schema;           /* changes of the schema yield events (pipeline/schema_events.h) */
+    bool has_recursive_triggers; /* the default of the database for PRAGMA recursive_triggers */
+    bool has_number_level;       /* the cluster has HF_LEVEL_NUMBERS */
     /* On a reader, if not NULL: replaces the source when the transaction that the request continues has ended. */
     const struct hf_engine_source *after_transaction;
     bool (*should_stop)(void *data); /* polled between statements, and about every 20 microseconds within one */

@@ -228,8 +228,6 @@ enum hf_engine_verification hf_engine_verify_indexes(struct hf_engine *e, const 
 
         x->is_verified = overlay_size(&e->overlay) == 0 || (record.library == e->library && record.flags == 0);
         compares = record.library != e->library || record.flags != HF_COMPUTED_OUTDATED;
-    } else if (x->records != caller->records_indexes) { /* the list may lack new indexes */
-        x->is_verified = false;
     }
     if (x->has_failed && x->was_disk_full && !caller->is_disk_full)
         x->is_verified = false;

@@ -95,7 +95,7 @@ static bool describe(struct patching *p, const struct objects *before, const str
 
     hf_summary_add(&e->committed_summary, hf_buf_slice(&e->patch.tables.summary));
     objects_summarize(before, after, &e->committed_summary);
-    if (e->caller.has_trigger_level)
+    if (e->caller.notes_schema)
         objects_put_events(before, after, &events);
     fits = events.len <= COMMANDS_EVENT_BYTES_MAX &&
            commands_add_events(e->commands, hf_buf_slice(&events), false) == SQLITE_OK;

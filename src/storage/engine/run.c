@@ -373,8 +373,6 @@ static int ask_for_vacuum(struct run *r, struct statement *s)
         return fail(r, SQLITE_ERROR, "VACUUM is not allowed inside MULTI, HF.TXN, HF.ONCE or HF.FENCED");
     if (hf_engine_in_transaction(e))
         return fail(r, SQLITE_ERROR, "cannot VACUUM from within a transaction");
-    if (!e->caller.may_vacuum)
-        return fail(r, SQLITE_ERROR, "VACUUM needs feature level 6: upgrade all members of the cluster first");
     s->has_started = e->wants_vacuum = true;
     return SQLITE_OK;
 }
@@ -731,7 +729,7 @@ static void run_statement(struct run *r, struct statement *s)
         fail(r, SQLITE_CONSTRAINT_FOREIGNKEY,
              "DROP TABLE would delete or change the rows that refer to the table; to keep them, send PRAGMA "
              "foreign_keys = OFF before the transaction, or else delete the table's rows first");
-    else if (runs && s->kind == STATEMENT_OTHER && e->config.is_writer && e->caller.has_trigger_level)
+    else if (runs && s->kind == STATEMENT_OTHER && e->config.is_writer && e->caller.notes_schema)
         run_watched(r, s);
     else
         run_guarded(r, s);

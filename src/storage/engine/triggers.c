@@ -40,10 +40,6 @@ const char *triggers_take_recursion(struct hf_engine *e, bool is_only_statement)
     sqlite3_finalize(stmt);
     if (value == HF_SQL_RECURSION_DEFAULT)
         return "PRAGMA recursive_triggers could not be set";
-    if (!e->caller.has_trigger_level)
-        return value == wanted_recursion(e)
-                   ? NULL
-                   : "PRAGMA recursive_triggers needs feature level 7: upgrade all members of the cluster first";
     if (is_only_statement && value != wanted_recursion(e))
         return "PRAGMA recursive_triggers would have no effect, because its stream ends with it; send it in the "
                "transaction, or change the default with SQL.DATABASE ALTER name RECURSIVETRIGGERS ON|OFF";

@@ -1,11 +1,11 @@
 /* bulk.c: implements bulk.h. Work and memory are counted beforehand, from the sums of the collection. A change is
  * therefore never stopped halfway, and the counts do not depend on the shape of a tree. */
 #include "store/bulk.h"
+#include "entry/entry.h"
 #include "store/internal.h"
 
 #include "base/util.h"
 
-#define LEVEL_OF_BULK     8
 #define CUT_MIN           8u  /* a cut in the tree of scores costs as much as removing so many members */
 #define WORK_SWEPT        3u  /* for each member of a sorted set, whether it is removed or not */
 #define WORK_COPIED_BYTES 16u /* bytes per unit, in fresh memory */
@@ -13,7 +13,7 @@
 /* Returns the row of a collection and its sums, or NULL if the items must be changed one at a time. */
 static struct row *find_root(struct hf_store *s, struct hf_slice name, struct item_sum *sum)
 {
-    struct row *root = hf_store_level(s) >= LEVEL_OF_BULK ? store_fetch(s, name) : NULL;
+    struct row *root = hf_store_level(s) >= HF_LEVEL_WORK ? store_fetch(s, name) : NULL;
 
     if (!root || root->value_len < SUM_BYTES)
         return NULL;

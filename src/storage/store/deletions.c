@@ -6,6 +6,7 @@
  * Each node computes the same table, and stores its changed blocks with every generation. Like the sizes, it is not
  * part of the digest. */
 #include "store/deletions.h"
+#include "entry/entry.h"
 #include "store/internal.h"
 
 #include "base/hash.h"
@@ -130,7 +131,7 @@ int deletions_load(const struct refusal *r, struct hf_store *s)
     int rc;
 
     deletions_free(&s->deletions);
-    if (hf_store_level(s) < LEVEL_OF_DELETIONS) /* a closed file may lack the table */
+    if (hf_store_level(s) < HF_LEVEL_REDIS_8) /* a closed file may lack the table */
         return 0;
     rc = sqlite3_prepare_v2(r->db, "SELECT id, bytes FROM deletions", -1, &st, NULL);
     while (rc == SQLITE_OK && (rc = sqlite3_step(st)) == SQLITE_ROW) {

@@ -115,10 +115,9 @@ struct before {
     struct flushed flushed;
 };
 
-#define LEVEL_OF_DELETIONS 9u /* HF_LEVEL_REDIS_8 */
-#define DELETION_BLOCKS    600u
+#define DELETION_BLOCKS 600u
 struct deletions {
-    bool is_on;                       /* this entry began at LEVEL_OF_DELETIONS */
+    bool is_on;                       /* this entry began at HF_LEVEL_REDIS_8 */
     uint8_t *cells;                   /* NULL = all are 0 */
     struct hf_buf undo;               /* offset and bytes of the cells that have changed under a savepoint */
     bool is_changed[DELETION_BLOCKS]; /* since the last freeze */

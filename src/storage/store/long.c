@@ -3,11 +3,11 @@
  * of only zeros is omitted. The last item has no name and holds the length of the string. Equal strings thus have equal
  * items, however they were written. */
 #include "store/long.h"
+#include "entry/entry.h"
 #include "store/internal.h"
 
 #include <string.h>
 
-#define LEVEL_OF_CHUNKS 4
 /* The chunks of a longer read are not cached, because they would only evict other rows. */
 #define KEPT_BYTES_MAX (8u * CHUNK_BYTES)
 
@@ -173,7 +173,7 @@ static struct target target_of(struct hf_store *s, struct hf_slice name, uint64_
 
 bool long_is_due(struct hf_store *s, enum hf_type type, uint64_t len)
 {
-    return type == HF_TYPE_STRING && len >= HF_LONG_BYTES_MIN && hf_store_level(s) >= LEVEL_OF_CHUNKS;
+    return type == HF_TYPE_STRING && len >= HF_LONG_BYTES_MIN && hf_store_level(s) >= HF_LEVEL_CHUNKS;
 }
 
 /* The root must be subtracted from the state; this adds it again. An empty value removes the item. */

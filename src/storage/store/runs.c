@@ -1,5 +1,6 @@
 /* runs.c: sets the limits of the sorted runs for each generation, and updates their index after its commit. */
 #include "store/runs.h"
+#include "entry/entry.h"
 #include "store/internal.h"
 
 #include "base/util.h"
@@ -12,13 +13,12 @@
 #define NEW_SHARE       4u   /* ... as does one with a larger share of new keys */
 #define MEMORY_AN_ENTRY 80u  /* the index takes an eighth of the memory at most */
 #define DISK_SHARE      4u
-#define LEVEL_EXPIRING  7u /* earlier releases would misread runs with keys that expire (R761) */
 
 void hf_store_allow_runs(struct hf_store *s, uint64_t free_bytes, uint64_t free_bytes_min)
 {
     s->runs.keys_min = hf_min_u64((uint64_t)s->redo.rows_min * KEYS_MIN_FACTOR, s->changes_max / MEMORY_A_KEY);
     s->runs.rows_min = s->redo.rows_min / SMALL_SHARE;
-    s->runs.takes_expiring = hf_store_level(s) >= LEVEL_EXPIRING;
+    s->runs.takes_expiring = hf_store_level(s) >= HF_LEVEL_EXPIRING_RUNS;
     s->runs.free_bytes = free_bytes;
     s->runs.spare_bytes = free_bytes - hf_min_u64(free_bytes, free_bytes_min);
 }

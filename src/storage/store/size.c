@@ -4,10 +4,10 @@
  * A place that has keys but no stored sum is measured in scan order, between entries. Its sum then covers the positions
  * before `unmeasured`, and changes at later positions are ignored. */
 #include "store/size.h"
+#include "entry/entry.h"
 #include "store/hold_cursor.h"
 #include "store/internal.h"
 
-#define LEVEL_OF_SIZES 5 /* an earlier release would change keys without updating the sums */
 #define FIRST_POSITION 1u
 
 uint64_t size_of(enum hf_type type, uint64_t key_len, struct hf_slice value)
@@ -174,7 +174,7 @@ int size_load(const struct refusal *r, struct hf_store *s)
 
 void size_freeze(struct hf_store *s)
 {
-    if (hf_store_level(s) < LEVEL_OF_SIZES)
+    if (hf_store_level(s) < HF_LEVEL_SIZES)
         return;
     for (unsigned place = 0; place < HF_DATABASES_MAX; place++) {
         struct place_size *size = &s->databases[place].size;

@@ -11,6 +11,7 @@
 #include "base/build_options.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "entry/entry.h"
 #include "store/long.h"
 
 #include <string.h>
@@ -172,8 +173,8 @@ void hf_store_begin(struct hf_store *s, uint64_t index, uint64_t term, int64_t s
     HF_ASSERT(term >= s->meta.applied_term);
     s->in_entry = true;
     s->expiries_set = 0;
-    s->takes_turns = store_has_realms(s) && hf_store_level(s) >= LEVEL_OF_TURNS;
-    s->deletions.is_on = s->deletions.is_on || hf_store_level(s) >= LEVEL_OF_DELETIONS; /* a level never falls */
+    s->takes_turns = store_has_realms(s) && hf_store_level(s) >= HF_LEVEL_SHARES;
+    s->deletions.is_on = s->deletions.is_on || hf_store_level(s) >= HF_LEVEL_REDIS_8; /* a level never falls */
     s->meta.applied_term = term;
     if (stamp_ms > s->meta.log_time_ms) {
         s->meta.log_time_ms = stamp_ms;

@@ -9,7 +9,6 @@
 #include "base/shares.h"
 #include "disk/row.h"
 
-#define LEVEL_OF_TURNS 8u /* HF_LEVEL_SHARES */
 #define TURN_DELETIONS 4u
 #define RESTING_MAX    64u /* ends the round */
 /* Passing the rows of an owner costs a seek for each millisecond in which it has any. A round therefore reaches only

@@ -1,6 +1,7 @@
 /* users.c: stores users and tenants among the scripts (scripts.c), with a reserved letter before each name. */
 #include "store/users.h"
 
+#include "entry/entry.h"
 #include "store/internal.h"
 
 #include <string.h>
@@ -38,7 +39,7 @@ bool hf_store_user_get(struct hf_store *s, struct hf_slice name, struct hf_slice
 
 struct hf_users_room hf_store_users_limit(struct hf_store *s)
 {
-    if (hf_store_level(s) < HF_MANY_USERS_LEVEL)
+    if (hf_store_level(s) < HF_LEVEL_TENANTS)
         return (struct hf_users_room){HF_USERS_MAX, HF_USERS_BYTES_MAX};
     return (struct hf_users_room){HF_MANY_USERS_MAX, HF_MANY_USERS_BYTES_MAX};
 }

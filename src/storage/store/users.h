@@ -6,7 +6,6 @@
 #include "store/store.h"
 
 /* These replace HF_USERS_MAX and HF_USERS_BYTES_MAX from HF_LEVEL_TENANTS. Tenants count in neither. */
-#define HF_MANY_USERS_LEVEL     7
 #define HF_MANY_USERS_MAX       250000u
 #define HF_MANY_USERS_BYTES_MAX (256u << 20)
 #define HF_TENANTS_MAX          250000u

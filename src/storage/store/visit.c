@@ -3,6 +3,7 @@
  * The scan order is (position, key), where the position is the upper 43 bits of the key's hash. It depends only on the
  * key, so a cursor, which is the next position to visit, stays valid indefinitely and on every node. In a realm, the
  * keyspace's directory lists the positions that have keys. */
+#include "entry/entry.h"
 #include "store/internal.h"
 #include "store/scatter.h"
 #include "store/tree_check.h"
@@ -284,8 +285,6 @@ uint64_t store_scan_present(struct hf_store *s, uint64_t cursor, uint64_t count,
 #define KEYS_A_RANGE 8u /* upper bound of the average */
 #define PLACES_A_KEY 8u
 #define DRAWS_MAX    500u /* exhausted only if nearly all keys have expired and await deletion */
-/* Below this feature level, entries take the first key after a random position, as older releases do. */
-#define LEVEL_OF_DRAWS 4
 
 struct draw {
     struct hf_buf *key; /* encoded by hf_buf_put_slice; empty = the place has no key */
@@ -352,9 +351,10 @@ static bool next_key(struct hf_store *s, uint64_t rnd)
     return s->scratch.len != 0;
 }
 
+/* Below that level, entries take the first key after a random position. */
 static bool may_draw(struct hf_store *s)
 {
-    return !s->in_entry || hf_store_level(s) >= LEVEL_OF_DRAWS;
+    return !s->in_entry || hf_store_level(s) >= HF_LEVEL_DRAWS;
 }
 
 bool hf_store_random(struct hf_store *s, uint64_t rnd, struct hf_slice *key)

@@ -37,10 +37,10 @@ START_TEST(only_whole_messages_are_read)
 
     archiver_report_put(&a, &report);
     archiver_summary_put(&b, &summary);
-    for (size_t n = 0; n < a.len; n++) /* release 0.5.0 omits replay_bytes */
-        ck_assert(read_report(hf_slice(a.data, n), &r) == (n == a.len - 8));
+    for (size_t n = 0; n < a.len; n++)
+        ck_assert(!read_report(hf_slice(a.data, n), &r));
     for (size_t n = 0; n < b.len; n++)
-        ck_assert(read_summary(hf_slice(b.data, n), &s) == (n == b.len - 16));
+        ck_assert(!read_summary(hf_slice(b.data, n), &s));
     hf_buf_put_u64(&a, 1); /* a field of a later release */
     hf_buf_put_u64(&b, 1);
     ck_assert(read_report(hf_buf_slice(&a), &r) && read_summary(hf_buf_slice(&b), &s));

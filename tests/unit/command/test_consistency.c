@@ -157,10 +157,6 @@ START_TEST(test_token_is_the_one_that_net_knows)
     harness_open(&h);
     h.clients[0].token = 1042;
     expect(&h, "HF.TOKEN", "(integer) 1042");
-    h.clients[0].is_token_unknown = true; /* too low would be worse than none */
-    expect(&h, "HF.TOKEN",
-           "(error) ERR the token is not known: some nodes ran an older release when this connection received its last "
-           "replies; run a linearizable read after all are upgraded");
     /* only once the answers before are out, or it would be one that they do not reflect yet */
     ck_assert(hf_command_find(hf_slice_str("hf.token"))->flags & HF_CMD_FRAMING);
     harness_close(&h);

@@ -246,7 +246,7 @@ START_TEST(test_a_cluster_of_a_lower_level_lists_no_node)
     struct scene *s = scene_open();
 
     for (unsigned i = 0; i < 3; i++)
-        s->g.m[i].c->level = HF_LEVEL_SHARDS - 1;
+        s->g.m[i].c->level = HF_LEVEL_FLOOR - 1;
     open_idle(s, 0, "new", "n1:1");
     run(&s->g, 2000);
     ck_assert_uint_eq(count_listed(s), 0);

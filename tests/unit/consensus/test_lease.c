@@ -235,25 +235,6 @@ START_TEST(test_lengths_are_bounded)
 }
 END_TEST
 
-START_TEST(test_no_lease_below_its_feature_level)
-{
-    struct group g;
-    struct member *l = group_open(&g, 3, LEASE, 600, 8);
-
-    read_for(&g, l, 20);
-    ck_assert(hf_consensus_has_lease(l->c));
-    run(&g, 1000);
-    hf_members_set_level(l->c, HF_LEVEL_READS - 1);
-    for (unsigned i = 0; i < 3; i++)
-        g.m[i].c->lease.promised_until_ms = 0;
-    read_for(&g, l, 100);
-    ck_assert(!hf_consensus_has_lease(l->c));
-    for (unsigned i = 0; i < 3; i++) /* nothing is asked for either */
-        ck_assert_uint_eq(g.m[i].c->lease.promised_until_ms, 0);
-    group_close(&g);
-}
-END_TEST
-
 /* When a ping was sent is known for the last ones only: an answer to an older one promises nothing. */
 START_TEST(test_answers_to_forgotten_pings_promise_nothing)
 {
@@ -851,7 +832,6 @@ Suite *lease_suite(void)
     tcase_add_test(t, test_gates_pass_in_their_order);
     tcase_add_test(t, test_a_lease_does_not_spare_the_delivery);
     tcase_add_test(t, test_lengths_are_bounded);
-    tcase_add_test(t, test_no_lease_below_its_feature_level);
     tcase_add_test(t, test_answers_to_forgotten_pings_promise_nothing);
     tcase_add_test(t, test_who_campaigns_promises_nothing);
     tcase_add_test(t, test_a_learner_promises);

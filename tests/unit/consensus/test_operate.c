@@ -785,7 +785,7 @@ START_TEST(test_wiped_twice)
 }
 END_TEST
 
-/* The level rises only when all members are heard: one that is gone for good must be removable before. */
+/* An upgrade is finalized only when all members are heard: one that is gone for good must be removable before. */
 START_TEST(test_dead_member_is_removed_before_the_level_rises)
 {
     struct group g;
@@ -796,15 +796,11 @@ START_TEST(test_dead_member_is_removed_before_the_level_rises)
     members_open(&g, (uint64_t)_i + 1300);
     l = leader(&g, 5000)->number;
     dead = (l + 1) % LISTED;
-    for (unsigned i = 0; i < LISTED; i++)
-        hf_members_set_level(g.m[i].c, 1);
     run(&g, 1500);
     ck_assert_uint_eq(hf_consensus_members_level(g.m[l].c), HF_LEVEL_MAX);
     stop(&g, dead, true);
     run(&g, 6000);
     ck_assert_uint_eq(hf_consensus_members_level(g.m[l].c), 0); /* it may come back as an older release */
-    ck_assert_int_ne(ask(&g, l, HF_MEMBER_ADD, "node-e", "n5:1", &a), 0);
-    ck_assert_msg(strstr(a.text, "remove those that are permanently lost") != NULL, "%s", a.text);
     snprintf(id, sizeof id, "%u", dead + 1);
     ck_assert_msg(ask(&g, l, HF_MEMBER_REMOVE, id, "", &a) == 0, "%s", a.text);
     ck_assert_uint_eq(hf_consensus_members_level(g.m[l].c), HF_LEVEL_MAX);

@@ -260,22 +260,6 @@ START_TEST(test_everything_ends_at_close)
 }
 END_TEST
 
-START_TEST(test_a_leader_of_an_older_release_is_not_asked)
-{
-    struct group g;
-    struct member *l = group_open(&g, 3, 0, 600, 8), *f = other(&g, l, 1);
-    struct watched w;
-
-    hf_consensus_other(f->c, id_of(l))->level = HF_LEVEL_READS - 1;
-    ask_index(f, &w, 1000);
-    run(&g, 1);
-    ck_assert(w.is_done);
-    ck_assert_int_eq(w.rc, HF_E_VERSION);
-    ck_assert_uint_eq(count_of(f, QUESTIONS), 0);
-    group_close(&g);
-}
-END_TEST
-
 /* One that was deposed and does not know it yet gives no index: it would miss what the later leader committed. */
 START_TEST(test_a_leader_that_cannot_confirm_gives_no_index)
 {
@@ -473,20 +457,6 @@ START_TEST(test_r1013_a_mute_or_suspended_leader_confirms_nothing)
 }
 END_TEST
 
-/* The question without a term is also the one that a follower of that release sends. */
-START_TEST(test_r1014_a_leader_of_level_7_gets_no_term)
-{
-    struct group g;
-    struct member *l = group_open(&g, 3, 0, 600, 18), *f = other(&g, l, 1);
-
-    hf_consensus_other(f->c, id_of(l))->level = 7;
-    ck_assert(needs_ping(&g, l, f));
-    run(&g, 2ull * HF_STATUS_INTERVAL_MS); /* it announces its real level */
-    ck_assert(!needs_ping(&g, l, f));
-    group_close(&g);
-}
-END_TEST
-
 Suite *readindex_suite(void)
 {
     Suite *s = suite_create("readindex");
@@ -500,7 +470,6 @@ Suite *readindex_suite(void)
     tcase_add_test(t, test_a_question_without_an_answer_ends_in_time);
     tcase_add_test(t, test_everything_ends_when_the_leader_is_another);
     tcase_add_test(t, test_everything_ends_at_close);
-    tcase_add_test(t, test_a_leader_of_an_older_release_is_not_asked);
     tcase_add_test(t, test_a_leader_that_cannot_confirm_gives_no_index);
     tcase_add_test(t, test_only_members_may_ask_and_only_so_much);
     tcase_add_test(t, test_foreign_answers_are_ignored);
@@ -511,7 +480,6 @@ Suite *readindex_suite(void)
     tcase_add_loop_test(t, test_r1012_four_or_five_voters_need_the_ping, 2, 6);
     tcase_add_test(t, test_r1013_a_follower_with_another_log_confirms_nothing);
     tcase_add_loop_test(t, test_r1013_a_mute_or_suspended_leader_confirms_nothing, 0, 2);
-    tcase_add_test(t, test_r1014_a_leader_of_level_7_gets_no_term);
     suite_add_tcase(s, t);
     return s;
 }

@@ -88,6 +88,8 @@ START_TEST(test_random_life)
                 }
                 break;
             case 5:
+                while (consensus.indexes != NULL)
+                    test_consensus_answer_index(&consensus, HF_E_TIMEOUT, 0, 0);
                 test_consensus_answer_gates(&consensus, hf_prng_below(&prng, 4) ? 0 : HF_E_NOT_LEADER);
                 break;
             case 6:
@@ -123,6 +125,8 @@ START_TEST(test_random_life)
         }
         role(HF_ROLE_LEADER, ++term, 1);
         for (int i = 0; i < 20; i++) {
+            while (consensus.indexes != NULL)
+                test_consensus_answer_index(&consensus, HF_E_NOT_LEADER, 0, 0);
             for (uint32_t k = 0; k < n_arrived; k++)
                 if (!arrived[k].is_answered)
                     answer(k);

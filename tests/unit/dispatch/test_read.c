@@ -34,7 +34,6 @@ static struct hf_lane *lane;
 static void begin_at(enum hf_role r, uint64_t leader)
 {
     begin();
-    state.level = 3;
     state.on_read = answer_with_index;
     role(r, 1, leader);
     lane = hf_lane_open(d);
@@ -156,9 +155,9 @@ START_TEST(test_unanswered_question)
     begin_at(HF_ROLE_FOLLOWER, 2);
     r = submit(lane, "get a");
     test_env_turn(&te);
-    test_consensus_answer_index(&consensus, HF_E_VERSION, 0, 0);
+    test_consensus_answer_index(&consensus, HF_E_TIMEOUT, 0, 0);
     carry();
-    ck_assert_uint_eq(n_arrived, 1); /* an older release leads: it runs the read itself */
+    ck_assert_uint_eq(n_arrived, 1); /* the leader runs the read itself */
     answer(0);
     carry();
     check_done(r, "get a");
@@ -310,44 +309,6 @@ START_TEST(test_bounded_reads)
     test_state_answer_reads(&state);
     test_env_turn(&te);
     check_done(r, "at 2");
-    end();
-}
-END_TEST
-
-/* A cluster of an older level: everything at the leader, and what its answers reflect is not known. */
-START_TEST(test_older_level)
-{
-    struct request *w, *r;
-
-    begin_at(HF_ROLE_FOLLOWER, 2);
-    state.level = 2;
-    w = submit(lane, "set a 1");
-    carry();
-    answer(0);
-    carry();
-    check_done(w, "set a 1");
-    ck_assert(!hf_lane_is_token_known(lane));
-    r = submit_at(lane, HF_READ_SESSION, 0, "get a");
-    carry();
-    ck_assert_uint_eq(n_arrived, 2);
-    answer(1);
-    carry();
-    check_done(r, "get a");
-    state.level = 3;
-    /* The token says 0, and the write is not in it: only a linearizable read is sure to see it. */
-    r = submit_at(lane, HF_READ_SESSION, 0, "get a");
-    test_env_turn(&te);
-    ck_assert_uint_eq(consensus.n_indexes, 1);
-    test_consensus_answer_index(&consensus, 0, 1, 0);
-    receive(1);
-    check_done(r, "at 1");
-    ck_assert(hf_lane_is_token_known(lane));
-    r = submit_at(lane, HF_READ_SESSION, 0, "get a");
-    test_env_turn(&te);
-    test_state_answer_reads(&state);
-    test_env_turn(&te);
-    check_done(r, "at 1");
-    ck_assert_uint_eq(consensus.n_indexes, 1);
     end();
 }
 END_TEST
@@ -595,44 +556,35 @@ START_TEST(test_wait)
 }
 END_TEST
 
-/* Not all members know the command: refused when they are older, kept waiting while the level is about to rise. */
-START_TEST(test_writes_that_need_a_level)
+/* A write and a read of the weakest level, at the leader and at a follower. */
+START_TEST(test_r26_commands_wait_for_the_floor)
 {
-    struct request *w;
+    const char *line = _i & 2 ? "get a" : "set a 1";
+    bool leads = _i & 1;
+    struct request *r;
 
-    begin_at(HF_ROLE_LEADER, 1);
-    state.level = 2;
-    consensus.members_level = 2;
-    w = submit(lane, "hf.lock a 1000");
-    test_env_turn(&te);
-    check_prefix(w, "ERR ");
-    ck_assert_uint_eq(consensus.last_index, 0);
-    consensus.members_level = 0; /* not heard of all of them yet, and it stays so */
-    w = submit(lane, "hf.lock a 1000");
+    begin_at(leads ? HF_ROLE_LEADER : HF_ROLE_FOLLOWER, leads ? 1 : 2);
+    state.level = HF_LEVEL_FLOOR - 1;
+    r = submit_at(lane, HF_READ_EVENTUAL, 0, line);
     test_env_pass(&te, 990);
-    ck_assert_int_eq(w->calls, 0);
+    carry();
+    ck_assert_int_eq(r->calls, 0);
     test_env_pass(&te, 20);
-    check_prefix(w, "ERR the command was not executed: it needs feature level 3");
-    consensus.members_level = 3;
-    w = submit(lane, "hf.lock a 1000");
+    check_prefix(r, "LOADING ");
+    r = submit_at(lane, HF_READ_EVENTUAL, 0, line);
     test_env_pass(&te, 50);
-    ck_assert_int_eq(w->calls, 0);
-    state.level = 3;
+    carry();
+    ck_assert_uint_eq(consensus.last_index + consensus.n_gates + n_arrived, 0);
+    state.level = HF_LEVEL_FLOOR;
     test_env_pass(&te, 50);
+    carry();
+    if (n_arrived != 0)
+        answer(0);
+    carry();
     settle();
-    check_done(w, "1.0");
-    role(HF_ROLE_FOLLOWER, 2, 2); /* not sent to the leader either */
-    state.level = 2;
-    w = submit(lane, "hf.lock a 1000");
-    carry();
-    ck_assert_uint_eq(n_arrived, 0);
-    state.level = 3;
-    test_env_pass(&te, 20);
-    carry();
-    ck_assert_uint_eq(n_arrived, 1);
-    answer(0);
-    carry();
-    check_done(w, "hf.lock a 1000");
+    ck_assert_int_eq(r->calls, 1);
+    ck_assert_int_eq(r->req.outcome, HF_OUTCOME_REPLIED);
+    check_prefix(r, "");
     end();
 }
 END_TEST
@@ -980,7 +932,6 @@ TCase *read_case(void)
     tcase_add_test(t, test_session_reads_wait_for_the_token);
     tcase_add_test(t, test_levels_without_a_leader);
     tcase_add_test(t, test_bounded_reads);
-    tcase_add_test(t, test_older_level);
     tcase_add_test(t, test_tick_holds_back_later_reads);
     tcase_add_test(t, test_tick_on_a_follower);
     tcase_add_test(t, test_tick_with_a_later_read_in_the_state);
@@ -990,7 +941,7 @@ TCase *read_case(void)
     tcase_add_test(t, test_close_with_reads_that_wait);
     tcase_add_test(t, test_reads_of_a_state_that_failed);
     tcase_add_test(t, test_wait);
-    tcase_add_test(t, test_writes_that_need_a_level);
+    tcase_add_loop_test(t, test_r26_commands_wait_for_the_floor, 0, 4);
     tcase_add_test(t, test_function_that_reads);
     tcase_add_test(t, test_function_that_writes_after_all);
     tcase_add_test(t, test_function_that_writes_after_all_elsewhere);

@@ -33,7 +33,6 @@ static void begin_pool(void)
     begin_pool_bytes = LIMIT;
     begin();
     begin_pool_bytes = 0;
-    state.level = 3;
     state.on_read = answer_with_length;
     role(HF_ROLE_LEADER, 1, 1);
     lane = hf_lane_open(d);

@@ -731,7 +731,7 @@ START_TEST(test_r803_a_held_command_fails_at_once)
     (void)warm_up();
     if (_i == 1)
         role(HF_ROLE_FOLLOWER, 2, 2);
-    state.level = mesh.shard.level = HF_LEVEL_AUTOMATIC;
+    state.level = mesh.shard.level = HF_LEVEL_FLOOR;
     consensus.members_level = HF_LEVEL_MAX;
     r = send_newest(line);
     ck_assert_msg(strstr(r->reply, "holdfast upgrade finalize") != NULL, "%d: %s", r->calls, r->reply);

@@ -9,6 +9,7 @@
  *   @commit, @apply    all entries of the log; @refuse_entries, @take_entries: the log refuses or accepts new ones
  *   @gates, @fail_gates, @read, @reads    pending gates pass or fail; the state answers one read, or all.
  *                      The key "due" has expired by the clock but not by log time
+ *   @fail_indexes      a follower gets no read index, and forwards its reads
  *   @carry             deliver the messages between this node and node 2; @answer N, @refuse N, @garble N: node 2's
  *                      response to the N-th command that it received
  *   @down, @up, @link 3, @down_from    the link to node 2; a link to node 3; the link on which node 2 sends
@@ -323,9 +324,12 @@ static void allow_writes(void)
     hf_dispatcher_set_full_node(d, 0);
 }
 
-static void raise_level(void)
+/* A follower then forwards its reads. */
+static void fail_indexes(void)
 {
-    state.level = HF_LEVEL_SETTINGS;
+    test_env_turn(&te);
+    while (consensus.indexes != NULL)
+        test_consensus_answer_index(&consensus, HF_E_TIMEOUT, 0, 0);
 }
 
 static const struct {
@@ -337,6 +341,7 @@ static const struct {
     {"apply", apply},
     {"gates", pass_gates},
     {"fail_gates", fail_gates},
+    {"fail_indexes", fail_indexes},
     {"read", answer_read},
     {"reads", answer_reads},
     {"settle", settle},
@@ -348,7 +353,6 @@ static const struct {
     {"down_from", take_down_from},
     {"nospace", refuse_writes},
     {"space", allow_writes},
-    {"level_of_settings", raise_level},
     {"finish", stop_node},
 };
 

@@ -22,7 +22,6 @@ static void read_partition(struct hf_state *st, struct hf_state_read *read)
 static struct hf_lane *lead(void)
 {
     begin();
-    state.level = HF_LEVEL_TOPICS;
     state.on_read = read_partition;
     n_reads = 0;
     has_records = false;

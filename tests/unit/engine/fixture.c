@@ -40,7 +40,7 @@ void fixture_set_up(void)
 {
     struct hf_engine_config config = {.temp_dir = "tmp", .monotonic_ms = read_clock, .wall_ms = read_clock};
 
-    fx = (struct fixture){.disk = hf_sim_disk_new(), .caller = {.limits = HF_SQL_LIMITS_DEFAULT, .may_vacuum = true}};
+    fx = (struct fixture){.disk = hf_sim_disk_new(), .caller = {.limits = HF_SQL_LIMITS_DEFAULT}};
     config.fs = hf_sim_disk_ops(fx.disk);
     ck_assert_int_eq(config.fs->mkdir(config.fs, "tmp"), 0);
     fx.reader = hf_engine_new(&config);

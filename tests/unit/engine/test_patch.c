@@ -27,7 +27,7 @@ static void set_up(void)
 {
     fixture_set_up();
     fx.caller.command = put_command;
-    fx.caller.has_trigger_level = true;
+    fx.caller.notes_schema = true;
     EXPECT(client_commit("CREATE TABLE t(k INTEGER PRIMARY KEY, v); INSERT INTO t VALUES (1, 'one')"), "");
 }
 

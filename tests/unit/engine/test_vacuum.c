@@ -58,9 +58,6 @@ START_TEST(the_statement_only_asks_for_the_steps)
     EXPECT_MESSAGE("within a transaction");
     ck_assert(!hf_engine_wants_vacuum(fx.writer));
     EXPECT(query("VACUUM"), "needs writer");
-    fx.caller.may_vacuum = false;
-    EXPECT(commit("VACUUM"), "!SQLITE_ERROR");
-    EXPECT_MESSAGE("feature level 6");
 }
 END_TEST
 

@@ -48,6 +48,15 @@ static uint64_t applied_index;
 static unsigned n_commits;
 static uint64_t change_index;
 
+static const char *failure;
+
+void hf_members_fail(struct hf_consensus *c, int err, const char *why)
+{
+    (void)c;
+    ck_assert_int_eq(err, HF_E_VERSION);
+    failure = why;
+}
+
 uint64_t hf_members_change_index(const struct hf_consensus *c)
 {
     (void)c;
@@ -426,14 +435,13 @@ static bool set_setting(void *data, struct hf_slice name, struct hf_slice value,
 }
 
 /* A secret does not go into the log. */
-static uint32_t replicated_value(void *data, struct hf_slice name, struct hf_slice value, struct hf_buf *out)
+static void replicated_value(void *data, struct hf_slice name, struct hf_slice value, struct hf_buf *out)
 {
     bool is_secret = hf_slice_is(value, "secret");
 
     ck_assert_ptr_eq(data, sets);
     ck_assert_uint_gt(name.len, 0);
     hf_buf_put(out, is_secret ? (const void *)"digest" : value.ptr, is_secret ? 6 : value.len);
-    return is_secret ? 4 : hf_slice_is(value, "newest") ? HF_LEVEL_MAX : 2;
 }
 
 static unsigned n_ready;
@@ -527,7 +535,7 @@ static void begin_with(const struct hf_settings_ops *s)
     stats = hf_stats_new();
     n_asked = n_copies = n_given = n_proposed = 0;
     consensus.members_level = 0;
-    state.level = 2;
+    failure = NULL;
     propose_rc = 0;
     proposed = NULL;
     memset(&the_lane, 0, sizeof the_lane);
@@ -817,9 +825,9 @@ START_TEST(test_backup_of_a_node_that_stays_behind_fails)
     done(&rq[0], "ERR this node lags behind the cluster: it is at index 70 and a backup needs 1000");
     ops->backup_start(ops->data, fresh(&rq[0]), false, HF_BACKUP_UNSPECIFIED);
     test_env_pass(&te, 3000);
-    test_consensus_answer_index(&consensus, HF_E_VERSION, 0, 0);
+    test_consensus_answer_index(&consensus, HF_E_TIMEOUT, 0, 0);
     test_env_pass(&te, 20);
-    done(&rq[0], "ERR the leader runs an older release");
+    done(&rq[0], "NOLEADER ");
     ck_assert_uint_eq(n_copies, 0);
     end();
 }
@@ -1038,27 +1046,9 @@ START_TEST(test_failed_cluster_settings)
 }
 END_TEST
 
-START_TEST(test_cluster_settings_need_the_level)
-{
-    begin();
-    state.level = 1;
-    config_set(&rq[0], "local-a", "1", "cluster-a", "1");
-    done(&rq[0], "ERR CONFIG SET failed (possibly related to argument 'cluster-a')");
-    ck_assert_str_eq(sets, "");
-    ck_assert_uint_eq(the_lane.n, 0);
-    config_set(&rq[0], "local-a", "1", NULL, NULL);
-    done(&rq[0], "OK");
-    end();
-}
-END_TEST
-
 START_TEST(test_secrets_stay_out_of_the_log)
 {
     begin();
-    state.level = 3;
-    config_set(&rq[0], "cluster-p", "secret", NULL, NULL);
-    done(&rq[0], "ERR CONFIG SET failed (possibly related to argument 'cluster-p')");
-    state.level = 4;
     config_set(&rq[0], "cluster-p", "secret", NULL, NULL);
     ck_assert_str_eq(in_lane(), "_setting config.cluster-p digest");
     answer_lane(NULL);
@@ -1124,20 +1114,6 @@ START_TEST(test_awaited_setting_is_asked_of_the_leader)
 }
 END_TEST
 
-START_TEST(test_leader_of_an_older_release_has_no_awaited_setting)
-{
-    begin_with(&awaiting);
-    n_ready = 0;
-    hf_operator_set_dispatcher(o, NULL, NULL);
-    answer_question(0, NULL, "ERR unknown command '_read-setting'");
-    ck_assert_uint_eq(n_ready, 1);
-    test_env_pass(&te, 1000);
-    ck_assert_ptr_null(the_lane.req);
-    ck_assert_str_eq(sets, "cluster-p=;");
-    end();
-}
-END_TEST
-
 START_TEST(test_no_settings)
 {
     begin_with(NULL);
@@ -1176,45 +1152,25 @@ START_TEST(test_level_is_raised_by_the_leader)
 {
     begin();
     state.level = 1;
-    consensus.members_level = 2;
+    consensus.own_term_index = 2;
+    consensus.members_level = HF_LEVEL_FLOOR; /* a founder runs the previous release */
     test_env_pass(&te, 5000);
     ck_assert_uint_eq(n_proposed, 0); /* a follower does not */
     hf_operator_on_role(o, 1);
     ck_assert_uint_eq(n_proposed, 0); /* nor from inside */
     test_env_pass(&te, 1);
     ck_assert_uint_eq(n_proposed, 1);
-    ck_assert_uint_eq(proposed_level, 2);
+    ck_assert_uint_eq(proposed_level, HF_LEVEL_FLOOR);
     test_env_pass(&te, 5000);
     ck_assert_uint_eq(n_proposed, 1); /* one at a time */
     end_proposal(HF_FATE_REFUSED);
     test_env_pass(&te, 1000);
     ck_assert_uint_eq(n_proposed, 2);
-    state.level = 2;
+    state.level = HF_LEVEL_FLOOR;
     end_proposal(HF_FATE_APPLIED);
     test_env_pass(&te, 5000);
     ck_assert_uint_eq(n_proposed, 2);
     end();
-}
-END_TEST
-
-START_TEST(test_r207_shard_0_keeps_the_level_of_a_shard_that_is_not_upgraded)
-{
-    struct hf_map *map = hf_calloc(1, sizeof *map + 3 * sizeof map->shards[0]);
-
-    begin();
-    map->n_shards = 2;
-    map->shards[1].level = state.level = 1;
-    state.map = map;
-    consensus.members_level = HF_LEVEL_MAX;
-    hf_operator_on_role(o, 1);
-    test_env_pass(&te, 3000);
-    ck_assert_uint_eq(n_proposed, 0);
-    map->shards[1].level = 2;
-    test_env_pass(&te, 3000);
-    ck_assert_uint_eq(proposed_level, 2);
-    end_proposal(HF_FATE_UNKNOWN);
-    end();
-    hf_free(map);
 }
 END_TEST
 
@@ -1225,40 +1181,31 @@ START_TEST(test_r207_a_new_leader_applies_a_split_before_it_raises_the_level)
 
     begin();
     map->n_shards = 1;
-    state.level = HF_LEVEL_SHARDS;
     state.map = map;
     consensus.members_level = HF_LEVEL_MAX;
     applied_index = 10;
     change_index = 20;
     hf_operator_on_role(o, 1);
-    test_env_pass(&te, 3000);
-    ck_assert_uint_eq(n_proposed, 0);
-    map->n_shards = 2;
-    map->shards[1].level = HF_LEVEL_SHARDS;
+    ops->finalize(ops->data, fresh(&rq[0]));
+    done(&rq[0], "TRYAGAIN shard 0 is finalized last");
     applied_index = 20;
-    test_env_pass(&te, 3000);
-    ck_assert_uint_eq(n_proposed, 0);
-    map->shards[1].level = HF_LEVEL_AUTOMATIC;
-    test_env_pass(&te, 3000);
-    ck_assert_uint_eq(proposed_level, HF_LEVEL_AUTOMATIC);
+    ops->finalize(ops->data, fresh(&rq[0]));
+    ck_assert_uint_eq(proposed_level, HF_LEVEL_MAX);
     end_proposal(HF_FATE_UNKNOWN);
     end();
     hf_free(map);
 }
 END_TEST
 
-START_TEST(test_level_waits_for_all_members_and_never_passes_ours)
+START_TEST(test_a_new_cluster_waits_briefly_for_its_founders)
 {
     begin();
     state.level = 1;
+    consensus.own_term_index = 2;
     hf_operator_on_role(o, 1);
-    test_env_pass(&te, 3000);
-    ck_assert_uint_eq(n_proposed, 0); /* not heard of all of them */
-    consensus.members_level = 1;
-    test_env_pass(&te, 3000);
+    test_env_pass(&te, 990);
     ck_assert_uint_eq(n_proposed, 0);
     propose_rc = HF_E_NOT_LEADER;
-    consensus.members_level = HF_LEVEL_MAX + 7;
     test_env_pass(&te, 3000);
     ck_assert_uint_eq(n_proposed, 0);
     propose_rc = 0;
@@ -1278,6 +1225,7 @@ static void lead_upgraded_members(uint32_t level)
 {
     begin();
     state.level = level;
+    consensus.own_term_index = 2;
     consensus.members_level = HF_LEVEL_MAX;
     hf_operator_on_role(o, 1);
 }
@@ -1288,13 +1236,36 @@ static void finalize(const char *prefix)
     done(&rq[0], prefix);
 }
 
+START_TEST(test_r26_the_floor_needs_only_a_majority)
+{
+    lead_upgraded_members(2 + (uint32_t)_i);
+    consensus.members_level = 0;
+    test_env_pass(&te, 1);
+    ck_assert_uint_eq(proposed_level, HF_LEVEL_FLOOR);
+    ck_assert_uint_eq(n_proposed, 1);
+    end_proposal(HF_FATE_UNKNOWN);
+    end();
+}
+END_TEST
+
+START_TEST(test_r800_a_leader_does_not_end_the_hold_of_0_6_0)
+{
+    lead_upgraded_members(HF_LEVEL_AUTOMATIC);
+    consensus.members_level = HF_LEVEL_FLOOR;
+    test_env_pass(&te, 1);
+    ck_assert_uint_eq(n_proposed, 0);
+    ck_assert(failure != NULL && strstr(failure, "holdfast upgrade finalize") != NULL);
+    end();
+}
+END_TEST
+
 START_TEST(test_r800_an_upgraded_cluster_stays_at_the_automatic_level)
 {
     lead_upgraded_members(HF_LEVEL_SHARDS);
     finalize("TRYAGAIN the feature level is still rising");
     test_env_pass(&te, 1000);
-    ck_assert_uint_eq(proposed_level, HF_LEVEL_AUTOMATIC);
-    state.level = HF_LEVEL_AUTOMATIC;
+    ck_assert_uint_eq(proposed_level, HF_LEVEL_FLOOR);
+    state.level = HF_LEVEL_FLOOR;
     end_proposal(HF_FATE_APPLIED);
     test_env_pass(&te, 60000);
     ck_assert_uint_eq(n_proposed, 1);
@@ -1334,10 +1305,10 @@ END_TEST
 
 START_TEST(test_r802_finalize_needs_every_member_and_has_no_later_effect)
 {
-    lead_upgraded_members(HF_LEVEL_AUTOMATIC);
+    lead_upgraded_members(HF_LEVEL_FLOOR);
     consensus.members_level = 0;
     finalize("ERR a member of this shard is down or runs an earlier release");
-    consensus.members_level = HF_LEVEL_AUTOMATIC;
+    consensus.members_level = HF_LEVEL_FLOOR;
     finalize("ERR a member of this shard is down or runs an earlier release");
     consensus.members_level = HF_LEVEL_MAX;
     propose_rc = HF_E_BUSY;
@@ -1359,7 +1330,7 @@ START_TEST(test_finalize_reports_the_fate_of_its_entry)
         const char *reply; /* an integer has no text */
     } fates[] = {{HF_FATE_REFUSED, "TRYAGAIN"}, {HF_FATE_UNKNOWN, "UNKNOWN"}, {HF_FATE_APPLIED, ""}};
 
-    lead_upgraded_members(HF_LEVEL_AUTOMATIC);
+    lead_upgraded_members(HF_LEVEL_FLOOR);
     for (unsigned i = 0; i < sizeof fates / sizeof fates[0]; i++) {
         ops->finalize(ops->data, fresh(&rq[1]));
         ck_assert_int_eq(rq[1].calls, 0);
@@ -1382,9 +1353,9 @@ START_TEST(test_r207_shard_0_is_finalized_last)
 {
     struct hf_map *map = hf_calloc(1, sizeof *map + 3 * sizeof map->shards[0]);
 
-    lead_upgraded_members(HF_LEVEL_AUTOMATIC);
+    lead_upgraded_members(HF_LEVEL_FLOOR);
     map->n_shards = 2;
-    map->shards[1].level = HF_LEVEL_AUTOMATIC;
+    map->shards[1].level = HF_LEVEL_FLOOR;
     state.map = map;
     finalize("TRYAGAIN shard 0 is finalized last");
     map->shards[1].level = HF_LEVEL_MAX;
@@ -1395,19 +1366,6 @@ START_TEST(test_r207_shard_0_is_finalized_last)
     end_proposal(HF_FATE_APPLIED);
     end();
     hf_free(map);
-}
-END_TEST
-
-START_TEST(test_r803_a_held_setting_names_finalize)
-{
-    const struct hf_slice name = hf_slice_str("cluster-a"), value = hf_slice_str("newest");
-
-    lead_upgraded_members(HF_LEVEL_AUTOMATIC);
-    ops->config_set(ops->data, fresh(&rq[0]), &name, &value, 1);
-    ck_assert_ptr_nonnull(strstr(rq[0].text, "holdfast upgrade finalize"));
-    done(&rq[0], "ERR CONFIG SET failed");
-    ck_assert_uint_eq(the_lane.n, 0);
-    end();
 }
 END_TEST
 
@@ -1436,23 +1394,21 @@ int main(void)
     tcase_add_test(t, test_local_settings);
     tcase_add_test(t, test_cluster_settings);
     tcase_add_test(t, test_failed_cluster_settings);
-    tcase_add_test(t, test_cluster_settings_need_the_level);
     tcase_add_test(t, test_secrets_stay_out_of_the_log);
     tcase_add_test(t, test_awaited_setting_is_asked_of_the_leader);
-    tcase_add_test(t, test_leader_of_an_older_release_has_no_awaited_setting);
     tcase_add_test(t, test_no_settings);
     tcase_add_test(t, test_told_settings);
     tcase_add_test(t, test_level_is_raised_by_the_leader);
-    tcase_add_test(t, test_r207_shard_0_keeps_the_level_of_a_shard_that_is_not_upgraded);
     tcase_add_test(t, test_r207_a_new_leader_applies_a_split_before_it_raises_the_level);
-    tcase_add_test(t, test_level_waits_for_all_members_and_never_passes_ours);
+    tcase_add_test(t, test_a_new_cluster_waits_briefly_for_its_founders);
+    tcase_add_loop_test(t, test_r26_the_floor_needs_only_a_majority, 0, 6);
+    tcase_add_test(t, test_r800_a_leader_does_not_end_the_hold_of_0_6_0);
     tcase_add_test(t, test_r800_an_upgraded_cluster_stays_at_the_automatic_level);
     tcase_add_test(t, test_r800_a_finalized_cluster_keeps_its_level_in_the_next_upgrade);
     tcase_add_test(t, test_r801_a_leader_that_replays_its_log_is_not_a_new_cluster);
     tcase_add_test(t, test_r802_finalize_needs_every_member_and_has_no_later_effect);
     tcase_add_test(t, test_finalize_reports_the_fate_of_its_entry);
     tcase_add_test(t, test_r207_shard_0_is_finalized_last);
-    tcase_add_test(t, test_r803_a_held_setting_names_finalize);
     suite_add_tcase(s, t);
     runner = srunner_create(s);
     srunner_run_all(runner, CK_ENV);

@@ -91,7 +91,8 @@ static const char *refusal(struct caller *c)
 
 static struct hf_hello joiner_hello(uint64_t store_id)
 {
-    struct hf_hello h = {.protocol_min = 1, .protocol_max = 1, .channel = HF_CHANNEL_JOIN, .store_id = store_id};
+    struct hf_hello h = {
+        .protocol_min = 1, .protocol_max = HF_PEER_PROTOCOL_MAX, .channel = HF_CHANNEL_JOIN, .store_id = store_id};
 
     return h;
 }
@@ -201,93 +202,21 @@ START_TEST(test_state_messages_have_a_limit_of_their_own)
 }
 END_TEST
 
-/* ---- a node of the first release ------------------------------------------------------------------ */
+/* ---- a node of release 0.5.0 ---------------------------------------------------------------------- */
 
-/* It hangs up on a hello of a channel it does not know, without a word. */
-struct old_node {
-    struct hf_listener *listener;
-    int calls[HF_CHANNELS];
-};
-
-struct old_call {
-    struct old_node *o;
-    size_t heard;
-};
-
-static void old_data(struct hf_stream *s, const uint8_t *bytes, size_t n)
+START_TEST(test_a_release_before_the_floor_is_refused_on_every_channel)
 {
-    struct old_call *call = s->data;
-    size_t at = HF_PREFACE_BYTES + HF_FRAME_HEADER_BYTES + 4, from = call->heard;
+    struct hf_hello h = {.protocol_min = 1,
+                         .protocol_max = HF_PEER_PROTOCOL_FLOOR - 1,
+                         .channel = (enum hf_channel)_i,
+                         .node_id = id_of(3)};
+    struct caller caller = {0};
+    struct node *b = start(1);
 
-    call->heard += n;
-    if (from > at || call->heard <= at)
-        return;
-    ck_assert_uint_lt(bytes[at - from], HF_CHANNELS);
-    call->o->calls[bytes[at - from]]++;
-    hf_stream_close(s, false);
-}
-
-static void old_close(struct hf_stream *s, int rc)
-{
-    (void)rc;
-    hf_free(s->data);
-}
-
-static const struct hf_stream_events old_events = {.on_data = old_data, .on_close = old_close};
-
-static void old_accept(void *data, struct hf_stream *s)
-{
-    struct old_call *call = hf_calloc(1, sizeof(*call));
-
-    call->o = data;
-    s->events = &old_events;
-    s->data = call;
-}
-
-static const struct hf_listener_events old_listener = {.on_accept = old_accept};
-
-START_TEST(test_node_that_does_not_know_a_channel_is_tried_ever_more_rarely)
-{
-    struct node *a = start(0), *c = boot(3);
-    struct old_node o = {0};
-    int state, join;
-
-    ck_assert_int_eq(c->env->listen(c->env, "old:1", &old_listener, &o, &o.listener), 0);
-    hf_peers_add(a->p, id_of(3), "old:1");
-    hf_peers_want_state(a->p, id_of(3), true);
-    hf_peers_dial_join(a->p, "old:1");
-    run(10 * SECONDS);
-    state = o.calls[HF_CHANNEL_STATE];
-    join = o.calls[HF_CHANNEL_JOIN];
-    ck_assert_int_ge(state, 3);
-    ck_assert_int_le(state, 6);
-    ck_assert_int_ge(join, 3);
-    ck_assert_int_le(join, 6);
-    run(600 * SECONDS);
-    ck_assert_int_ge(o.calls[HF_CHANNEL_STATE] - state, 39); /* each 7.5 to 15 s */
-    ck_assert_int_le(o.calls[HF_CHANNEL_STATE] - state, 82);
-    ck_assert_int_le(o.calls[HF_CHANNEL_JOIN] - join, 82);
-    ck_assert_int_ge(o.calls[HF_CHANNEL_RAFT], 1000); /* as soon as ever: there it is a member that starts */
-    ck_assert_int_eq(a->ups + a->refused, 0);
-    stop(a);
-    run(10);
-    c->env->listener_close(c->env, o.listener);
-    run(10);
-}
-END_TEST
-
-START_TEST(test_channel_that_becomes_known_comes_up)
-{
-    struct node *a = start(0), *c = boot(1);
-    struct old_node o = {0};
-
-    ck_assert_int_eq(c->env->listen(c->env, address_of(1), &old_listener, &o, &o.listener), 0);
-    hf_peers_dial_join(a->p, address_of(1));
-    run(60 * SECONDS);
-    c->env->listener_close(c->env, o.listener);
-    open_peers(c);
-    run(16 * SECONDS);
-    ck_assert_ptr_nonnull(hf_peers_join_link(a->p));
+    call(&caller, boot(3), &h, true);
+    ck_assert_ptr_nonnull(strstr(refusal(&caller), "before 0.6.0: stop all nodes of the cluster and upgrade them"));
+    ck_assert_int_eq(b->hellos + b->ups, 0);
+    hang_up(&caller);
 }
 END_TEST
 
@@ -437,7 +366,7 @@ END_TEST
 START_TEST(test_node_without_an_id_lets_nobody_in)
 {
     struct node *a = start_joiner(0), *b = start_joiner(1);
-    struct hf_hello h = {.protocol_min = 1, .protocol_max = 1, .node_id = 9};
+    struct hf_hello h = {.protocol_min = 1, .protocol_max = HF_PEER_PROTOCOL_MAX, .node_id = 9};
     struct caller caller = {0};
     struct node *c = boot(3);
 
@@ -550,8 +479,7 @@ Suite *channels_suite(void)
     tcase_add_test(t, test_state_link_comes_back_and_follows_the_address);
     tcase_add_test(t, test_full_state_link_leaves_the_others_alone);
     tcase_add_test(t, test_state_messages_have_a_limit_of_their_own);
-    tcase_add_test(t, test_node_that_does_not_know_a_channel_is_tried_ever_more_rarely);
-    tcase_add_test(t, test_channel_that_becomes_known_comes_up);
+    tcase_add_loop_test(t, test_a_release_before_the_floor_is_refused_on_every_channel, 0, HF_CHANNELS);
     tcase_add_test(t, test_node_without_an_id_joins_and_becomes_a_member);
     tcase_add_test(t, test_join_that_the_owner_refuses_says_why_with_node_id_zero);
     tcase_add_test(t, test_joining_can_be_given_up_and_aimed_elsewhere);

@@ -1,5 +1,5 @@
 /* test_clones.c: two processes with the same data directory (R917). Nodes 0 and 1 are members, node 2 is the original,
- * and node 3 its clone or its successor. The loop index 1 gives the last two the hello of release 0.5.0. */
+ * and node 3 its clone or its successor. */
 #include "harness.h"
 #include "suites.h"
 
@@ -8,14 +8,12 @@
 
 #include <string.h>
 
-static struct node *start_as(unsigned number, unsigned as, bool is_old)
+static struct node *start_as(unsigned number, unsigned as)
 {
     struct node *n = boot(number);
 
     n->config.self.node_id = id_of(as);
     n->config.self.store_id = 1000 + as;
-    n->config.self.protocol_min = 1;
-    n->config.self.protocol_max = is_old ? 5 : HF_PEER_PROTOCOL_MAX;
     n->config.process_id = 77 + number;
     open_peers(n);
     return n;
@@ -27,11 +25,11 @@ static void connect_both(unsigned a, unsigned b)
     add(&nodes[b], a);
 }
 
-static void begin(bool is_old)
+static void begin(void)
 {
-    start_as(0, 0, false);
-    start_as(1, 1, false);
-    start_as(2, 2, is_old);
+    start_as(0, 0);
+    start_as(1, 1);
+    start_as(2, 2);
     connect_both(0, 2);
     run(3 * SECONDS);
 }
@@ -52,15 +50,15 @@ START_TEST(test_r917_a_clone_takes_no_link)
     struct node *clone;
     int hellos;
 
-    begin(_i);
+    begin();
     hellos = nodes[0].hellos;
-    clone = start_as(3, 2, _i);
+    clone = start_as(3, 2);
     add(clone, 0);
     run(20 * SECONDS);
     ck_assert_int_eq(clone->ups, 0);
     ck_assert_int_eq(nodes[2].downs, 0);
     ck_assert_int_eq(nodes[0].hellos, hellos);
-    ck_assert_int_eq(is_told(clone), !_i);
+    ck_assert(is_told(clone));
     ck_assert_int_eq(nodes[2].refused, 0);
     ck_assert_ptr_nonnull(strstr(hf_peers_clone_warning(nodes[0].p), "on node3 was refused"));
     ck_assert_uint_gt(counter(&nodes[0], "peer_clones_refused_total", NULL), 0);
@@ -76,12 +74,12 @@ START_TEST(test_r917_a_successor_gets_in_and_is_no_clone)
     struct node *successor;
 
     hf_sim_world_rules(world)->cut_timeout_ms = 60 * SECONDS;
-    begin(_i & 1);
+    begin();
     cut(0, 2, true);
-    run(_i & 2 ? 3 * SECONDS : 0);
-    successor = start_as(3, 2, _i & 1);
+    run(_i ? 3 * SECONDS : 0);
+    successor = start_as(3, 2);
     add(successor, 0);
-    run(_i & 2 ? 20 : _i & 1 ? 3100 : 2100);
+    run(_i ? 20 : 2100);
     assert_links(successor, 2);
     ck_assert_int_eq(successor->refused, 0);
     ck_assert_str_eq(hf_peers_clone_warning(nodes[0].p), "");
@@ -92,8 +90,8 @@ START_TEST(test_r917_a_member_that_met_the_clone_first_returns_to_the_original)
 {
     struct node *clone;
 
-    begin(false);
-    clone = start_as(3, 2, false);
+    begin();
+    clone = start_as(3, 2);
     add(clone, 1);
     run(SECONDS);
     assert_links(clone, 2);
@@ -109,12 +107,12 @@ END_TEST
 
 START_TEST(test_r917_an_older_process_that_was_cut_off_is_the_clone)
 {
-    struct node *clone = start_as(3, 2, false);
+    struct node *clone = start_as(3, 2);
 
     cut(0, 3, true);
     add(clone, 0);
     run(60 * SECONDS);
-    begin(false);
+    begin();
     cut(0, 3, false);
     run(5 * SECONDS);
     ck_assert(is_told(clone));
@@ -142,7 +140,7 @@ START_TEST(test_r917_a_clone_takes_no_link_between_shards)
     struct hf_shard_dial *dials[NODES];
 
     for (unsigned i = 1; i < NODES; i++) {
-        struct node *n = start_as(i, i == 3 ? 2 : i, false);
+        struct node *n = start_as(i, i == 3 ? 2 : i);
 
         hf_peers_serve_shards(
             n->p, &(struct hf_shard_events){&n_events[i], on_shard_hello, count_link, count_link, NULL, NULL});
@@ -164,8 +162,8 @@ Suite *clones_suite(void)
     TCase *tc = tcase_create("clones");
 
     tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_add_loop_test(tc, test_r917_a_clone_takes_no_link, 0, 2);
-    tcase_add_loop_test(tc, test_r917_a_successor_gets_in_and_is_no_clone, 0, 4);
+    tcase_add_test(tc, test_r917_a_clone_takes_no_link);
+    tcase_add_loop_test(tc, test_r917_a_successor_gets_in_and_is_no_clone, 0, 2);
     tcase_add_test(tc, test_r917_a_member_that_met_the_clone_first_returns_to_the_original);
     tcase_add_test(tc, test_r917_an_older_process_that_was_cut_off_is_the_clone);
     tcase_add_test(tc, test_r917_a_clone_takes_no_link_between_shards);

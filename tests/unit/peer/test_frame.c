@@ -8,7 +8,7 @@
 
 #define LIMIT (1u << 20)
 
-static const struct hf_hello ours = {.protocol_min = 1, .protocol_max = 1, .node_id = 1};
+static const struct hf_hello ours = {.protocol_min = 1, .protocol_max = HF_PEER_PROTOCOL_MAX, .node_id = 1};
 
 /* ---- good streams -------------------------------------------------------------------------------- */
 
@@ -302,7 +302,7 @@ END_TEST
 static struct hf_hello sample_hello(void)
 {
     struct hf_hello h = {.protocol_min = 1,
-                         .protocol_max = 1,
+                         .protocol_max = HF_PEER_PROTOCOL_MAX,
                          .channel = HF_CHANNEL_PROXY,
                          .node_id = 2,
                          .target_id = 1,
@@ -335,8 +335,7 @@ START_TEST(test_hello_comes_back_and_no_cut_of_it_does)
     ck_assert_mem_eq(back.incarnation, h.incarnation, 16);
     ck_assert_str_eq(back.address, h.address);
     ck_assert_str_eq(hf_endpoints_find(&back.endpoints, HF_PROTOCOL_REDIS), "c:1");
-    ck_assert_str_eq(hf_endpoints_find(&back.endpoints, HF_PROTOCOL_REDIS_CLUSTER),
-                     ""); /* the first protocol has none */
+    ck_assert_str_eq(hf_endpoints_find(&back.endpoints, HF_PROTOCOL_REDIS_CLUSTER), "d:2");
     for (size_t n = 0; n < b.len; n++) {
         uint8_t *cut = hf_memdup(b.data, n);
 
@@ -370,7 +369,7 @@ START_TEST(test_malformed_hello_is_refused)
 {
     ck_assert_int_eq(decode_changed(0, 1), 0);
     ck_assert_int_eq(decode_changed(0, 0), HF_E_INVALID);
-    ck_assert_int_eq(decode_changed(0, 2), HF_E_INVALID); /* min above max */
+    ck_assert_int_eq(decode_changed(0, HF_PEER_PROTOCOL_MAX + 1), HF_E_INVALID); /* min above max */
     ck_assert_int_eq(decode_changed(4, HF_CHANNELS), HF_E_INVALID);
     ck_assert_int_eq(decode_changed(5, 2), HF_E_INVALID);
     ck_assert_int_eq(decode_changed(38, 0), HF_E_INVALID);
@@ -398,14 +397,14 @@ START_TEST(test_node_id_zero_is_for_join_alone)
 }
 END_TEST
 
-/* What the first release reads on its two channels, byte by byte: it must be able to read us for as long as protocol 1
- * is spoken. */
-START_TEST(test_hello_of_a_member_has_the_bytes_of_the_first_release)
+/* What release 0.6.0 reads, byte by byte. */
+START_TEST(test_hello_of_a_member_has_the_bytes_of_the_previous_release)
 {
     static const uint8_t want[] = {
-        1, 0, 1, 0, 1, 1, 3,  3, 3, 3, 3, 3, 3, 3, 3, 3,   3,   3,   3, 3,   3,   3,   4, 4,
-        4, 4, 4, 4, 4, 4, 4,  4, 4, 4, 4, 4, 4, 4, 2, 0,   0,   0,   0, 0,   0,   0,   1, 0,
-        0, 0, 0, 0, 0, 0, 77, 0, 0, 0, 0, 0, 0, 0, 3, 'a', ':', '1', 3, 'c', ':', '1',
+        1,   0,   6, 0, 1, 1, 3,  3, 3, 3, 3, 3, 3, 3, 3, 3,   3,   3,   3, 3,   3,   3,   4, 4,
+        4,   4,   4, 4, 4, 4, 4,  4, 4, 4, 4, 4, 4, 4, 2, 0,   0,   0,   0, 0,   0,   0,   1, 0,
+        0,   0,   0, 0, 0, 0, 77, 0, 0, 0, 0, 0, 0, 0, 3, 'a', ':', '1', 3, 'c', ':', '1', 3, 'd',
+        ':', '2', 0, 0, 0, 0, 0,  0, 0, 0, 0, 0, 0, 0, 0, 0,   0,   0,   0, 0,   0,   0,   0,
     };
     struct hf_hello h = sample_hello();
     struct hf_buf b = {0};
@@ -418,27 +417,25 @@ START_TEST(test_hello_of_a_member_has_the_bytes_of_the_first_release)
 }
 END_TEST
 
-/* What the second protocol adds; a node of the first one skips it. */
 START_TEST(test_hello_with_a_cluster_address_and_a_nonce)
 {
-    struct hf_hello h = sample_hello(), back = {0}, newer = ours;
+    struct hf_hello h = sample_hello(), back = {0};
     struct hf_buf b = {0};
     char why[256];
 
-    newer.protocol_max = h.protocol_max = 2;
     h.has_secret = true;
     memset(h.nonce, 9, sizeof(h.nonce));
     hf_hello_put(&b, &h);
     ck_assert_uint_le(b.len, HF_HELLO_BYTES_MAX);
-    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &newer, &back, why, sizeof(why)), 0);
+    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &ours, &back, why, sizeof(why)), 0);
     ck_assert_str_eq(hf_endpoints_find(&back.endpoints, HF_PROTOCOL_REDIS_CLUSTER), "d:2");
     ck_assert(back.has_secret);
     ck_assert_mem_eq(back.nonce, h.nonce, sizeof(h.nonce));
-    ck_assert_int_eq(hf_hello_decode(hf_slice(b.data, b.len - 1), &newer, &back, why, sizeof(why)), HF_E_INVALID);
+    ck_assert_int_eq(hf_hello_decode(hf_slice(b.data, b.len - 1), &ours, &back, why, sizeof(why)), HF_E_INVALID);
     ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &ours, &back, why, sizeof(why)), 0);
     ck_assert_str_eq(hf_endpoints_find(&back.endpoints, HF_PROTOCOL_REDIS), "c:1");
-    b.data[b.len - sizeof(h.nonce) - 1] = sizeof(h.nonce) - 1; /* a shorter nonce */
-    ck_assert_int_eq(hf_hello_decode(hf_slice(b.data, b.len - 1), &newer, &back, why, sizeof(why)), HF_E_INVALID);
+    b.data[b.len - 16 - 3 - sizeof(h.nonce) - 1] = sizeof(h.nonce) - 1; /* a shorter nonce */
+    ck_assert_int_eq(hf_hello_decode(hf_slice(b.data, b.len - 1), &ours, &back, why, sizeof(why)), HF_E_INVALID);
     hf_buf_free(&b);
 }
 END_TEST
@@ -451,20 +448,16 @@ static void add_long(struct hf_hello *h, uint8_t protocol, size_t len)
     hf_endpoints_add(&h->endpoints, protocol, address);
 }
 
-/* A node of the second protocol skips it, and accepts no hello above HF_HELLO_BYTES_MAX. */
 START_TEST(test_hello_with_a_sentinel_address)
 {
-    struct hf_hello h = sample_hello(), back = {0}, reader = ours;
+    struct hf_hello h = sample_hello(), back = {0};
     struct hf_buf b = {0};
     char why[256];
 
-    reader.protocol_max = h.protocol_max = 3;
     hf_endpoints_add(&h.endpoints, HF_PROTOCOL_SENTINEL, "s:3");
     hf_hello_put(&b, &h);
-    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), 0);
+    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &ours, &back, why, sizeof(why)), 0);
     ck_assert_str_eq(hf_endpoints_find(&back.endpoints, HF_PROTOCOL_SENTINEL), "s:3");
-    reader.protocol_max = 2;
-    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), 0);
     ck_assert_str_eq(hf_endpoints_find(&back.endpoints, HF_PROTOCOL_REDIS_CLUSTER), "d:2");
     h.endpoints.n = 0;
     add_long(&h, HF_PROTOCOL_REDIS, 255);
@@ -473,19 +466,18 @@ START_TEST(test_hello_with_a_sentinel_address)
     b.len = 0;
     hf_hello_put(&b, &h);
     ck_assert_uint_le(b.len, HF_HELLO_BYTES_MAX);
-    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), 0);
+    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &ours, &back, why, sizeof(why)), 0);
     hf_buf_free(&b);
 }
 END_TEST
 
-/* The longest hello has room for all probes, and a node of release 0.2.0 skips them. */
+/* The longest hello has room for all probes. */
 START_TEST(test_hello_with_probes)
 {
-    struct hf_hello h = sample_hello(), back = {0}, reader = ours;
+    struct hf_hello h = sample_hello(), back = {0};
     struct hf_buf b = {0};
     char why[256];
 
-    reader.protocol_max = h.protocol_max = 4;
     memset(h.address, 'a', 255);
     h.endpoints.n = 0;
     add_long(&h, HF_PROTOCOL_REDIS, 255);
@@ -495,26 +487,23 @@ START_TEST(test_hello_with_probes)
     h.probes = (struct hf_peer_probes){HF_PEER_PROBES_MAX, {1, [HF_PEER_PROBES_MAX - 1] = 0xfedcba98}};
     hf_hello_put(&b, &h);
     ck_assert_uint_le(b.len, HF_HELLO_BYTES_MAX);
-    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), 0);
+    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &ours, &back, why, sizeof(why)), 0);
     ck_assert_mem_eq(&back.probes, &h.probes, sizeof h.probes);
-    ck_assert_int_eq(hf_hello_decode(hf_slice(b.data, b.len - 1), &reader, &back, why, sizeof(why)), HF_E_INVALID);
-    reader.protocol_max = 2;
-    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), 0);
-    b.data[b.len - sizeof h.probes.hashes - 1]++;
+    ck_assert_int_eq(hf_hello_decode(hf_slice(b.data, b.len - 1), &ours, &back, why, sizeof(why)), HF_E_INVALID);
+    b.data[b.len - 16 - 1 - sizeof h.probes.hashes - 1]++;
     hf_buf_put_u32(&b, 0);
-    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), HF_E_INVALID);
+    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &ours, &back, why, sizeof(why)), HF_E_INVALID);
     hf_buf_free(&b);
 }
 END_TEST
 
-/* Endpoints of further protocols follow the fields that older releases know, within their size limit. */
+/* Endpoints of further protocols are left out if they exceed the size limit. */
 START_TEST(test_hello_with_further_endpoints)
 {
-    struct hf_hello h = sample_hello(), back = {0}, reader = ours;
+    struct hf_hello h = sample_hello(), back = {0};
     struct hf_buf b = {0};
     char why[256];
 
-    h.protocol_max = 5;
     hf_endpoints_add(&h.endpoints, 9, "k:9092");
     hf_endpoints_add(&h.endpoints, 9, "second:1");
     for (uint8_t protocol = 10; protocol < 20; protocol++)
@@ -522,16 +511,14 @@ START_TEST(test_hello_with_further_endpoints)
     ck_assert_uint_eq(h.endpoints.n, HF_ENDPOINTS_MAX);
     hf_hello_put(&b, &h);
     ck_assert_uint_le(b.len, HF_HELLO_BYTES_MAX);
-    for (reader.protocol_max = 1; reader.protocol_max <= 5; reader.protocol_max++) {
-        ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), 0);
-        ck_assert_str_eq(hf_endpoints_find(&back.endpoints, HF_PROTOCOL_REDIS), "c:1");
-    }
+    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &ours, &back, why, sizeof(why)), 0);
+    ck_assert_str_eq(hf_endpoints_find(&back.endpoints, HF_PROTOCOL_REDIS), "c:1");
     ck_assert_str_eq(hf_endpoints_find(&back.endpoints, 9), "k:9092");
     ck_assert_uint_eq(strlen(hf_endpoints_find(&back.endpoints, 11)), 255);
     ck_assert_str_eq(hf_endpoints_find(&back.endpoints, 12), ""); /* it did not fit */
-    ck_assert_int_eq(hf_hello_decode(hf_slice(b.data, b.len - 1), &reader, &back, why, sizeof(why)), HF_E_INVALID);
-    b.data[b.len - 257] = HF_PROTOCOL_SENTINEL; /* which has a field of its own */
-    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &reader, &back, why, sizeof(why)), HF_E_INVALID);
+    ck_assert_int_eq(hf_hello_decode(hf_slice(b.data, b.len - 1), &ours, &back, why, sizeof(why)), HF_E_INVALID);
+    b.data[b.len - 16 - 257] = HF_PROTOCOL_SENTINEL; /* which has a field of its own */
+    ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &ours, &back, why, sizeof(why)), HF_E_INVALID);
     hf_buf_free(&b);
 }
 END_TEST
@@ -543,16 +530,16 @@ START_TEST(test_hello_of_other_versions)
     struct hf_buf b = {0};
     char why[256];
 
-    h.protocol_min = 2;
-    h.protocol_max = 3;
+    h.protocol_min = 7;
+    h.protocol_max = 8;
     hf_hello_put(&b, &h);
     ck_assert_int_eq(hf_hello_decode(hf_slice(b.data, 4), &ours, &back, why, sizeof(why)), HF_E_VERSION);
-    ck_assert_str_eq(why, "no protocol version in common: you support 2 to 3, this node 1 to 1");
+    ck_assert_str_eq(why, "no protocol version in common: you support 7 to 8, this node 1 to 6");
     hf_store_u16(b.data, 1);
     hf_buf_put(&b, "new fields", 10);
     b.data[5] |= 0x40;
     ck_assert_int_eq(hf_hello_decode(hf_buf_slice(&b), &ours, &back, why, sizeof(why)), 0);
-    ck_assert_uint_eq(back.protocol_max, 3);
+    ck_assert_uint_eq(back.protocol_max, 8);
     hf_buf_free(&b);
 }
 END_TEST
@@ -583,7 +570,7 @@ Suite *frame_suite(void)
     tcase_add_test(t, test_hello_comes_back_and_no_cut_of_it_does);
     tcase_add_test(t, test_malformed_hello_is_refused);
     tcase_add_loop_test(t, test_node_id_zero_is_for_join_alone, 0, HF_CHANNELS);
-    tcase_add_test(t, test_hello_of_a_member_has_the_bytes_of_the_first_release);
+    tcase_add_test(t, test_hello_of_a_member_has_the_bytes_of_the_previous_release);
     tcase_add_test(t, test_hello_with_a_cluster_address_and_a_nonce);
     tcase_add_test(t, test_hello_with_a_sentinel_address);
     tcase_add_test(t, test_hello_with_further_endpoints);

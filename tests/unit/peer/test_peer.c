@@ -201,7 +201,7 @@ START_TEST(test_overlapping_protocol_versions_meet)
     struct node *a = boot(0);
 
     a->config.self.protocol_min = 1;
-    a->config.self.protocol_max = 5;
+    a->config.self.protocol_max = HF_PEER_PROTOCOL_MAX + 1;
     open_peers(a);
     start(1);
     add(a, 1);

@@ -73,7 +73,8 @@ static void put_hello(struct hf_buf *b, const struct hf_hello *h)
 
 static struct hf_hello good_hello(void)
 {
-    struct hf_hello h = {.protocol_min = 1, .protocol_max = 1, .node_id = id_of(3), .target_id = id_of(1)};
+    struct hf_hello h = {
+        .protocol_min = 1, .protocol_max = HF_PEER_PROTOCOL_MAX, .node_id = id_of(3), .target_id = id_of(1)};
 
     memset(h.cluster_id, 7, 16);
     return h;

@@ -229,10 +229,12 @@ uint32_t hf_consensus_members_level(const struct hf_consensus *c)
     return c->members_level;
 }
 
-/* Nobody else is a member. */
+/* It lists one member, with members_level, if that is known. */
 void hf_consensus_status(const struct hf_consensus *c, struct hf_consensus_status *out)
 {
     *out = (struct hf_consensus_status){.role = c->role, .term = c->term, .leader_id = c->leader};
+    if (c->members_level != 0)
+        out->members[out->n_members++] = (struct hf_consensus_member){.role = "voter", .level = c->members_level};
 }
 
 enum hf_role hf_consensus_role(const struct hf_consensus *c)
@@ -312,6 +314,7 @@ struct hf_slice hf_apply_result_at(const struct hf_apply_result *r, uint32_t pos
 void test_state_init(struct hf_state *st)
 {
     memset(st, 0, sizeof *st);
+    st->level = HF_LEVEL_FLOOR;
     st->entries_tail = &st->entries;
     st->reads_tail = &st->reads;
 }

@@ -7,11 +7,10 @@
 
 int main(void)
 {
-    SRunner *runner = srunner_create(logclock_suite());
+    SRunner *runner = srunner_create(clock_suite());
     int failed;
 
     hf_log_silence(getenv("HF_TEST_LOG") == NULL);
-    srunner_add_suite(runner, clock_suite());
     srunner_add_suite(runner, propose_suite());
     srunner_run_all(runner, CK_ENV);
     failed = srunner_ntests_failed(runner);

@@ -5,7 +5,6 @@
 #include <check.h>
 
 Suite *clock_suite(void);
-Suite *logclock_suite(void);
 Suite *propose_suite(void);
 
 #endif

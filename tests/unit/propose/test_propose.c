@@ -803,16 +803,13 @@ END_TEST
 
 #define HOUR INT64_C(3600000)
 
-START_TEST(test_checksums_are_masked_from_their_level_on)
+START_TEST(test_checksums_are_masked)
 {
     begin();
     lead(1);
-    for (uint32_t i = 0; i < 2; i++) {
-        state.level = HF_LEVEL_MASKED_CRC - 1 + i;
-        must_ask(&asked[i]);
-        test_env_turn(&te);
-        ck_assert_int_eq(header_at(consensus.last_index).is_masked, i);
-    }
+    must_ask(&asked[0]);
+    test_env_turn(&te);
+    ck_assert(header_at(consensus.last_index).is_masked);
     end();
 }
 END_TEST
@@ -846,33 +843,6 @@ START_TEST(test_wall_clock_is_set_at_the_newest_level)
     ck_assert_uint_eq(header_at(4).count, 0);
     ck_assert_int_eq(header_at(4).offset_ms, -HOUR);
     ck_assert_int_le(header_at(4).stamp_ms, began + 1000);
-    end();
-}
-END_TEST
-
-/* As long as a node of an older release may be there, log time follows the wall clock as it did, and entries look as
- * they did. When the last one is gone the clock goes on from there. */
-START_TEST(test_older_releases_see_no_offset)
-{
-    int64_t before;
-
-    begin();
-    state.level = HF_LEVEL_CLOCK - 1;
-    lead(1);
-    te.wall_ms += HOUR;
-    for (int i = 0; i < 3; i++) {
-        must_ask(&asked[i]);
-        test_env_pass(&te, 1000);
-        ck_assert(!header_at((uint64_t)i + 1).has_offset);
-    }
-    before = header_at(3).stamp_ms;
-    ck_assert_int_ge(before - header_at(1).stamp_ms, 2100); /* it hurries */
-    state.level = HF_LEVEL_CLOCK;
-    test_env_pass(&te, 1000);
-    ck_assert_uint_eq(consensus.last_index, 4);
-    ck_assert(header_at(4).has_offset);
-    ck_assert_int_le(header_at(4).stamp_ms - before, 1300);
-    ck_assert_int_eq(header_at(4).stamp_ms + header_at(4).offset_ms, te.wall_ms - 900);
     end();
 }
 END_TEST
@@ -1056,9 +1026,8 @@ Suite *propose_suite(void)
     tcase_add_test(t, test_submit_not_leader_refuses);
     tcase_add_test(t, test_follower_passes_entries_on);
     tcase_add_test(t, test_stamps_rise);
-    tcase_add_test(t, test_checksums_are_masked_from_their_level_on);
+    tcase_add_test(t, test_checksums_are_masked);
     tcase_add_test(t, test_wall_clock_is_set_at_the_newest_level);
-    tcase_add_test(t, test_older_releases_see_no_offset);
     tcase_add_test(t, test_first_leader_after_all_were_down_reads_the_log_first);
     tcase_add_test(t, test_swap_moves_log_time);
     tcase_add_test(t, test_ticks_share_an_entry);

@@ -740,7 +740,7 @@ END_TEST
 START_TEST(test_every_outcome_crosses_the_wire)
 {
     begin();
-    for (enum hf_cause cause = HF_CAUSE_NONE; cause <= HF_CAUSE_LEVEL; cause++) {
+    for (enum hf_cause cause = HF_CAUSE_NONE; cause <= HF_CAUSE_HELD; cause++) {
         struct hf_reply reply = {0};
 
         call(&sent[cause], 1, "a");

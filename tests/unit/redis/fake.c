@@ -413,12 +413,6 @@ void hf_lane_set_ready_cb(struct hf_lane *lane, void (*on_ready)(void *data), vo
     lane->ready_data = data;
 }
 
-bool hf_lane_is_token_known(const struct hf_lane *lane)
-{
-    (void)lane;
-    return true;
-}
-
 uint64_t hf_lane_token(const struct hf_lane *lane)
 {
     return lane->token;

@@ -81,12 +81,6 @@ uint64_t hf_mesh_feed_lag_ms(const struct hf_mesh *m, uint32_t shard)
     return 0;
 }
 
-bool hf_mesh_can_relay(const struct hf_mesh *m)
-{
-    (void)m;
-    return false;
-}
-
 bool hf_mesh_knows_leader(const struct hf_mesh *m, uint32_t shard)
 {
     (void)m, (void)shard;

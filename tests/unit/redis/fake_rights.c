@@ -147,14 +147,6 @@ bool hf_rights_are_outdated(const struct hf_rights *r, uint64_t index)
     return false;
 }
 
-bool hf_rights_needs_level(const struct hf_rights *r, const struct hf_command *command, const struct hf_args *args)
-{
-    (void)r;
-    (void)command;
-    (void)args;
-    return false;
-}
-
 size_t hf_rights_count(const struct hf_rights *r)
 {
     (void)r;

@@ -74,11 +74,6 @@ uint64_t hf_route_token(const struct hf_route *route)
     return hf_lane_token(LANE(route));
 }
 
-bool hf_route_is_token_known(const struct hf_route *route)
-{
-    return hf_lane_is_token_known(LANE(route));
-}
-
 /* These tests have one shard, where no slot is computed. */
 int32_t hf_command_slot(const struct hf_command *cmd, const struct hf_args *args, enum hf_untagged untagged)
 {

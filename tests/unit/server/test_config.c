@@ -226,15 +226,13 @@ START_TEST(test_help_all_has_every_flag_in_its_section)
 }
 END_TEST
 
-START_TEST(test_tuning_and_deprecated_settings_leave_only_the_help)
+START_TEST(test_tuning_settings_leave_only_the_help)
 {
     static const struct {
         const char *name, *section;
     } cases[] = {{"entry-bytes", "\n## Tuning\n"},
                  {"journal-segment-bytes", "\n## Tuning\n"},
-                 {"store-page-cache-bytes", "\n## Tuning\n"},
-                 {"store-cache-bytes", "\n## Deprecated\n"},
-                 {"store-dirty-bytes", "\n## Deprecated\n"}};
+                 {"store-page-cache-bytes", "\n## Tuning\n"}};
     struct hf_buf help = {0}, sample = {0}, docs = {0};
 
     hf_config_help(&help, false);
@@ -856,7 +854,7 @@ int main(void)
     tcase_add_test(tc, test_a_wrong_line_of_the_file_is_named);
     tcase_add_test(tc, test_help_and_friends_need_nothing_else);
     tcase_add_test(tc, test_help_all_has_every_flag_in_its_section);
-    tcase_add_test(tc, test_tuning_and_deprecated_settings_leave_only_the_help);
+    tcase_add_test(tc, test_tuning_settings_leave_only_the_help);
     tcase_add_test(tc, test_the_sample_file_is_the_defaults);
     tcase_add_test(tc, test_config_get_knows_our_names_and_those_of_redis);
     tcase_add_test(tc, test_config_set_is_all_or_nothing);

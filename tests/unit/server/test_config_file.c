@@ -73,10 +73,8 @@ START_TEST(test_quotes_and_comments)
         {"requirepass tu\\lip", "tu\\lip", {0}},
         {"requirepass \"\"", "", {0}},
         {"'requirepass' tulip", "tulip", {0}},
-        {"requirepass \"a\\\"b\"", "a\"b", {0}}, /* the first release refused it */
-        {"requirepass tulip # since May",
-         NULL,
-         {"a comment needs a line of its own", "read the rest of the line", "17 characters"}},
+        {"requirepass \"a\\\"b\"", "a\"b", {0}},
+        {"requirepass tulip # since May", NULL, {"a comment needs a line of its own"}},
         {"requirepass \"tulip\" # since May", NULL, {"text follows the closing quote"}},
         {"requirepass tulip 7", NULL, {"a value with spaces needs double quotes"}},
         {"requirepass", NULL, {"requirepass has no value", "requirepass \"\""}},
@@ -84,10 +82,7 @@ START_TEST(test_quotes_and_comments)
         {"requirepass\xc2\xa0tulip", NULL, {"must be followed by a space"}},
         {"requirepass \"tulip", NULL, {"closing quote is missing"}},
         {"requirepass \"tulip\"7", NULL, {"a space is required"}},
-        /* Two readings: both are told, and neither is taken. */
-        {"requirepass \"tu\\lip\"", NULL, {"are ambiguous", "6 characters", "5 characters"}},
-        {"requirepass 'tulip'", NULL, {"are ambiguous", "7 characters", "quoting redis"}},
-        {"requirepass tu\"lip", NULL, {"closing quote is missing", "read the rest of the line"}},
+        {"requirepass tu\"lip", NULL, {"closing quote is missing"}},
     };
 
     ck_lines(lines, sizeof lines / sizeof lines[0]);
@@ -96,19 +91,16 @@ END_TEST
 
 START_TEST(test_quoting_of_redis)
 {
-#define Q "quoting redis\n"
     static const struct line lines[] = {
-        {Q "requirepass 'tulip'", "tulip", {0}},
-        {Q "requirepass 'it\\'s \\n'", "it's \\n", {0}},
-        {Q "requirepass \"\\x41\\x4\\\\\\n\\r\\t\\b\\a\\q\"", "Ax4\\\n\r\t\b\aq", {0}},
-        {Q "requirepass pre\"fix ed\"", "prefix ed", {0}},
-        {Q "requirepass \"a\\x00b\"", NULL, {"zero byte"}},
-        {Q "requirepass tulip # since May", NULL, {"a comment needs a line of its own"}},
+        {"requirepass 'tulip'", "tulip", {0}},
+        {"requirepass 'it\\'s \\n'", "it's \\n", {0}},
+        {"requirepass \"\\x41\\x4\\\\\\n\\r\\t\\b\\a\\q\"", "Ax4\\\n\r\t\b\aq", {0}},
+        {"requirepass pre\"fix ed\"", "prefix ed", {0}},
+        {"requirepass \"a\\x00b\"", NULL, {"zero byte"}},
+        {"requirepass tulip # since May", NULL, {"a comment needs a line of its own"}},
         {"quoting", NULL, {"quoting must be redis"}},
-        /* From that line on, not before it. */
-        {"requirepass 'tulip'\n" Q, NULL, {":1: requirepass: quotes"}},
+        {"quoting redis\nrequirepass 'tulip'", "tulip", {0}},
     };
-#undef Q
 
     ck_lines(lines, sizeof lines / sizeof lines[0]);
 }

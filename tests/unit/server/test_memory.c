@@ -9,31 +9,21 @@
 
 START_TEST(test_state_memory_is_set)
 {
-    ck_assert_uint_eq(hf_memory_for_state(200 * MIB, 0, 0, 64 * GIB, 1), 200 * MIB);
-    ck_assert_uint_eq(hf_memory_for_state(200 * MIB, 5 * MIB, 7 * MIB, 64 * GIB, 1),
-                      200 * MIB); /* wins over the older */
-    ck_assert_uint_eq(hf_memory_for_state(1, 0, 0, 64 * GIB, 1), MIB);
-}
-END_TEST
-
-START_TEST(test_settings_of_version_0_1)
-{
-    ck_assert_uint_eq(hf_memory_for_state(0, 100 * MIB, 50 * MIB, 64 * GIB, 1), 150 * MIB);
-    ck_assert_uint_eq(hf_memory_for_state(0, 100 * MIB, 0, 64 * GIB, 1), 116 * MIB); /* with the default of the other */
-    ck_assert_uint_eq(hf_memory_for_state(0, 0, 50 * MIB, 64 * GIB, 1), 82 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(200 * MIB, 64 * GIB, 1), 200 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(1, 64 * GIB, 1), MIB);
 }
 END_TEST
 
 START_TEST(test_share_of_the_machine)
 {
-    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 4 * GIB, 1), 512 * MIB);
-    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 256 * MIB, 1), 64 * MIB);
-    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 64 * GIB, 1), 8 * GIB);
-    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 64 * GIB, 4), 2 * GIB);
-    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, HF_MEMORY_FOR_CHANGES_MAX, 1), 1280 * MIB);
-    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, HF_MEMORY_FOR_CHANGES_MAX, 5), 256 * MIB);
-    ck_assert_uint_eq(hf_memory_for_state(0, 0, 0, 256 * MIB, 16), 16 * MIB);
-    ck_assert_uint_eq(hf_memory_for_state(200 * MIB, 0, 0, 64 * GIB, 5), 200 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, 4 * GIB, 1), 512 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, 256 * MIB, 1), 64 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, 64 * GIB, 1), 8 * GIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, 64 * GIB, 4), 2 * GIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, HF_MEMORY_FOR_CHANGES_MAX, 1), 1280 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, HF_MEMORY_FOR_CHANGES_MAX, 5), 256 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(0, 256 * MIB, 16), 16 * MIB);
+    ck_assert_uint_eq(hf_memory_for_state(200 * MIB, 64 * GIB, 5), 200 * MIB);
     ck_assert_uint_gt(hf_memory_there(1), 0);
     ck_assert_uint_eq(hf_memory_for_sql(HF_SQL_LIMITS_DEFAULT, 4 * GIB).total_bytes, 2 * GIB);
     ck_assert_uint_eq(hf_memory_for_sql((struct hf_sql_limits){.total_bytes = 3 * GIB}, 4 * GIB).total_bytes, 3 * GIB);
@@ -55,7 +45,7 @@ START_TEST(test_default_buffers_fit_into_the_memory)
 {
     for (uint64_t there = 512 * MIB; there <= 1024 * GIB; there += there / 2) {
         struct hf_buffer_limits b = hf_memory_for_buffers(there);
-        uint64_t state = hf_memory_for_state(0, 0, 0, there, 1), replies = there / 16;
+        uint64_t state = hf_memory_for_state(0, there, 1), replies = there / 16;
         uint64_t sum =
             state + replies + b.clients_bytes + b.propose_bytes + b.fetch_session_bytes + b.watch_history_bytes;
 
@@ -86,7 +76,6 @@ int main(void)
     int failed;
 
     tcase_add_test(tc, test_state_memory_is_set);
-    tcase_add_test(tc, test_settings_of_version_0_1);
     tcase_add_test(tc, test_share_of_the_machine);
     tcase_add_test(tc, test_page_caches_fit_into_a_small_budget);
     tcase_add_test(tc, test_default_buffers_fit_into_the_memory);

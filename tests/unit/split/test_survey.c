@@ -28,6 +28,8 @@ static void put_survey(struct hf_buf *out, uint32_t n_members)
         hf_buf_put_slice(&idle, hf_slice_str("idle"));
     hf_buf_put(&idle, zeros, 8 + 4 + 8);
     hf_buf_put_slice(out, hf_buf_slice(&idle));
+    hf_buf_put_u64(out, 0);
+    hf_buf_put_slice(out, hf_slice("", 0));
     hf_buf_free(&idle);
 }
 
