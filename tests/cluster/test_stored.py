@@ -176,10 +176,17 @@ def shards_open(facts):
             assert [values(c.nodes[0], "t", p) for p in (0, 1)] == [[key.encode()] for key in facts["records"]]
 
 
-def test_a_held_cluster_of_0_6_0_is_at_level_7():
+def test_no_node_ends_the_hold_of_0_6_0():
+    """Node 1 was killed, and the others have stopped. The directories of 0.5.0 have the same level, and rise."""
     with unpacked("0.6.0/held-at-level-7") as facts:
+        for node in cluster_here(3).nodes:
+            for options in ("--check",), ():
+                code, said = node.run(*options)
+                assert code == 78 and "still held at feature level 7: run holdfast upgrade finalize" in said, said
         assert facts["level"] == 7
         check_directories(facts)
+    with unpacked("0.5.0/cluster"):
+        assert [node.run("--check")[0] for node in cluster_here(3).nodes] == [0] * 3
 
 
 def test_finalize_ends_the_waivers():

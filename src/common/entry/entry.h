@@ -102,7 +102,6 @@ enum hf_level {
     HF_LEVEL_COLLECTOR = 7,     /* the work of Lua's collector counts as steps */
     HF_LEVEL_OWNERS = 7,        /* a session records its user; leases are confined to a user's key patterns */
     HF_LEVEL_NEIGHBOURS = 7,    /* a limit on the connections of a user; nodes exchange who causes their load */
-    HF_LEVEL_INDEXES = 7,       /* an SQL database records what computed its indexes on expressions */
     HF_LEVEL_TRIGGERS = 7,      /* options of SQL databases; notices of lost triggers; scripts in hf_commands */
     HF_LEVEL_IMPORTS = 7,       /* a move from Kafka records the topics that it has opened */
     HF_LEVEL_GAPS = 7,          /* the size of the gap in offsets is a choice; a replaced topic reuses no offset */

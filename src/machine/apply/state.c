@@ -293,7 +293,7 @@ bool state_freeze(struct state_job *j)
     uint64_t free_bytes = (uint64_t)hf_gauge_get(j->st->stats.disk_free_bytes);
     bool is_unknown = free_bytes == 0 && j->st->commits.free_bytes_min == 0;
 
-    if (hf_store_level(j->st->store) >= HF_LEVEL_SHARDS) /* earlier releases would ignore the runs (R361) */
+    if (hf_store_level(j->st->store) >= HF_LEVEL_SHARDS) /* a release that opens a lower level would ignore the runs */
         hf_store_allow_runs(j->st->store, is_unknown ? UINT64_MAX : free_bytes, j->st->commits.free_bytes_min);
     if (hf_store_redo_is_behind(j->st->store))
         hf_store_redo_piece(j->st->store, true, &j->piece);

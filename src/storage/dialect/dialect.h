@@ -27,7 +27,6 @@ void hf_dialect_explain_schema(struct sqlite3 *db, struct hf_buf *message);
 struct hf_dialect_members {
     uint64_t oldest_id;
     uint32_t oldest, newest; /* versions; 0 = unknown, which counts as the oldest that is supported */
-    bool trust_indexes;      /* likewise, one that does not verify computed indexes (computed.h) */
 };
 
 void hf_dialect_add_member(struct hf_dialect_members *members, uint64_t id, uint32_t version);

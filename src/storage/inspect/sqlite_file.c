@@ -38,7 +38,7 @@ struct conversion {
     const char *to;
     uint64_t total;
     bool is_checking;
-    bool allows_missing; /* the cluster has the level at which a program can use its own functions */
+    bool allows_missing; /* the schema may use the functions of a program */
 };
 
 static int report(void *data)
@@ -179,11 +179,11 @@ static int check_each_table(const struct conversion *c, struct hf_slice computed
     return err;
 }
 
-static int check_integrity(const struct conversion *c, bool trust_indexes)
+static int check_integrity(const struct conversion *c)
 {
     static const char sql[] = "SELECT name FROM sqlite_master m WHERE " HF_COMPUTED_INDEX_SQL;
     struct hf_buf computed = {0};
-    int rc = trust_indexes ? SQLITE_OK : sqlite3_exec(c->r.db, sql, add_name, &computed, NULL);
+    int rc = sqlite3_exec(c->r.db, sql, add_name, &computed, NULL);
     int err = rc == SQLITE_OK ? find_damage(c, NULL, hf_buf_slice(&computed)) : fail(c, rc, "cannot read");
 
     if (err != 0 && needs_program(c))
@@ -390,10 +390,8 @@ int hf_sqlite_file_convert(const char *path, const char *name, const char *to,
                            const struct hf_sqlite_file_progress *progress, const struct hf_dialect_members *members,
                            char *why, size_t why_size)
 {
-    struct conversion c = {.r = {name, NULL, false, why, why_size},
-                           .progress = progress,
-                           .to = to,
-                           .allows_missing = !members->trust_indexes};
+    struct conversion c = {
+        .r = {name, NULL, false, why, why_size}, .progress = progress, .to = to, .allows_missing = true};
     bool had_wal = hf_sqlite_file_has_wal(path);
     int err = open_file(&c, path, "mode=ro");
 
@@ -409,7 +407,7 @@ int hf_sqlite_file_convert(const char *path, const char *name, const char *to,
     if (err == 0)
         err = open_file(&c, to, "mode=ro");
     if (err == 0)
-        err = check_integrity(&c, members->trust_indexes);
+        err = check_integrity(&c);
     sqlite3_close(c.r.db);
     if (!had_wal)
         hf_sqlite_file_drop_wal(path);
