@@ -295,8 +295,9 @@ OLD_LEVELS = {
     "front/local/server.c": "MEMORY USAGE, which scripts call",
     "tool/data/ tool/replay/": "the offline tools",
 }
-# The gate. Other files use hf_level_is_served.
-FLOOR_LEVEL = "shard/operate/level.c shard/dispatch/start.c shard/dispatch/dispatch.c shard/mesh/reach.c"
+# The gate, and the commands that lead a cluster to it. Other files use hf_level_is_served.
+FLOOR_LEVEL = ("shard/operate/level.c shard/dispatch/start.c shard/dispatch/dispatch.c shard/mesh/reach.c "
+               "tool/tool/upgrade.c tool/setup/next.c")
 GENERATED_HEADERS = "tests/lint/include"  # substitutes for those of a build
 INCLUDES = [*(f"-Isrc/{layer}" for layer in LAYERS), f"-I{GENERATED_HEADERS}"]
 JS_FILES = (".js", ".cjs", ".mjs")

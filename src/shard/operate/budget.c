@@ -44,7 +44,7 @@ void hf_operate_budget_record(struct hf_operator *o)
     struct hf_slice words[] = {hf_slice_str(HF_COMMAND_SETTING), hf_slice_str(HF_SETTING_BUDGET_DEFAULT),
                                hf_slice(text, hf_format_int64(text, (int64_t)bytes))};
 
-    if (o->budget.is_recording || level < HF_LEVEL_FLOOR || bytes == 0 || bytes == recorded || is_waived(o, level))
+    if (o->budget.is_recording || bytes == 0 || bytes == recorded || is_waived(o, level))
         return;
     /* The first value directly follows the command that raises the level. Others need the current record. */
     if (!o->is_raising && (own_index == 0 || hf_state_applied_index(o->state) < own_index))
