@@ -12,12 +12,14 @@
 
 /* ---- recognizing a driver ------------------------------------------------------------------------------ */
 
-/* Returns a statement with this verb, or NULL. */
+/* Returns a statement of the program with this verb, or NULL. */
 static sqlite3_stmt *find_statement(const struct file *f, const char *verb, bool is_running)
 {
     const sqlite3_api_routines *api = f->host->api;
     sqlite3_stmt *s = NULL;
 
+    if (is_running && f->returning.stage == RETURNING_COMMITS) /* that COMMIT is the extension's own */
+        return NULL;
     while (f->db != NULL && (s = api->next_stmt(*f->db, s)) != NULL)
         if ((!is_running || api->stmt_busy(s)) && file_has_verb(f, s, verb))
             break;

@@ -8,13 +8,12 @@
 
 /* ---- the connection's memory --------------------------------------------------------------------------- */
 
-/* The comment keeps drivers.c from taking it for the program's COMMIT. */
 static int commit_now(const sqlite3_api_routines *api, sqlite3 *db, size_t counter)
 {
     int *n_writes = (int *)(void *)db + counter, n = *n_writes, rc;
 
     *n_writes = 0;
-    rc = api->exec(db, "BEGIN; /**/COMMIT", NULL, NULL, NULL) == SQLITE_OK ? SQLITE_OK : api->extended_errcode(db);
+    rc = api->exec(db, "BEGIN; COMMIT", NULL, NULL, NULL) == SQLITE_OK ? SQLITE_OK : api->extended_errcode(db);
     if (!api->get_autocommit(db))
         (void)api->exec(db, "ROLLBACK", NULL, NULL, NULL);
     *n_writes = n;
