@@ -212,7 +212,7 @@ struct hf_hello hf_consensus_hello(const struct hf_consensus *c)
     h.is_formed = hf_consensus_was_member(c);
     self_address(c, h.address);
     resolve_endpoints(h.address, &c->config.endpoints, &h.endpoints);
-    /* A wildcard cannot be dialed. It is sent in a spelling that release 0.1.0 refuses as well. */
+    /* A wildcard cannot be dialed. All of them are sent in one spelling. */
     if (!hf_address_is_dialable(h.address) && hf_address_port(h.address) >= 0)
         hf_address_join(h.address, sizeof h.address, "0.0.0.0", (unsigned)hf_address_port(h.address));
     return h;

@@ -730,7 +730,7 @@ static void begin(struct hf_consensus *c, const struct ask *ask)
         begin_add(c, ask);
         return;
     }
-    /* Not an op of its own, which a leader of an earlier release would drop without a reply. */
+    /* Release 0.6.0 sends and expects it in this form. */
     if (ask->op == HF_MEMBER_PROMOTE && strcmp(ask->other, "accept-loss") == 0) {
         finish(c, hf_consensus_lift_stop(c, why, sizeof why) ? CODE_DONE : CODE_REFUSED, why, 0);
         return;

@@ -1,5 +1,5 @@
 /* locate.h: the question on the JOIN channel with which a node finds its place among the shards, and its reply. Any
- * member answers from its own map, and an idle node with the addresses that it knows. Older releases do not reply.
+ * member answers from its own map, and an idle node with the addresses that it knows.
  * A text is a u32 length and printable bytes.
  *
  *   LOCATE   u8 1 from a member or 0, u32 shard, u64 former store id, u64 split version, u64 store id, u32 level,

@@ -3,9 +3,8 @@
  *
  * A base is taken when the end of the log is not restorable (at first, after a gap, or because objects were lost), when
  * the last one is older than archive-base-interval or followed by a long log, and on request. It has all blocks of
- * topics, including those in the tier, which deletes its objects independently. Bases share
- * them (segments.h); before, they follow the database in the parts. The manifest is written once the log has reached
- * the index of the base. */
+ * topics, including those in the tier, which deletes its objects independently. Bases share them (segments.h). The
+ * manifest is written once the log has reached the index of the base. */
 #include "archiver/internal.h"
 #include "archiver/segments.h"
 

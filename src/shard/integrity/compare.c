@@ -298,8 +298,8 @@ static bool review(struct hf_compare *c)
     if (any_differs && c->tick - c->dispute.begun_tick >= DISPUTE_TICKS) {
         report_undecided(c);
         hf_integrity_set_action(c->integrity,
-                                "nothing is replaced without a majority. Start the voters that are down and upgrade "
-                                "those of an older release. If that does not decide it, choose the node whose data you "
+                                "nothing is replaced without a majority. Start the voters that are down. If that does "
+                                "not decide it, choose the node whose data you "
                                 "trust and run 'holdfast member demote NODE' for each other voter, unreachable ones "
                                 "first; when they are repaired, run 'holdfast member promote NODE' for each");
     }

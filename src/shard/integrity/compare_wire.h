@@ -11,7 +11,7 @@
 #include "integrity/integrity.h"
 #include "integrity/trail.h"
 
-/* On the RAFT channel, after those of consensus/codec.h. Older releases ignore them. */
+/* On the RAFT channel, after those of consensus/codec.h. */
 enum { HF_MSG_DIGEST_QUESTION = 28, HF_MSG_DIGEST_ANSWER = 29 };
 
 struct hf_digest_answer {

@@ -14,7 +14,7 @@
 
 struct hf_healer;
 
-/* The types of its messages on the RAFT channel. Older releases ignore them. */
+/* The types of its messages on the RAFT channel. */
 #define HF_MSG_HEAL   32u
 #define HF_MSG_RIGHTS 33u
 
