@@ -220,11 +220,12 @@ def test_a_saved_node_has_the_writes_of_its_journal():
         node.call("CONFIG", "SET", "topic-block-bytes", "4096")
         produce(records[:100])
         node.stop()
-        node.start().wait_ready()
-        node.call("CONFIG", "SET", "commit-interval", "60000")  # after a kill, only the journal has the later writes
+        node.start("--commit-interval", "60000").wait_ready()  # after a kill, only the journal has the later writes
         produce(records[100:])
         node.call("SQL.EXEC", "CREATE TABLE t AS SELECT 'row'")
         pipeline(node.conn(), *(("SET", f"k{i}", i) for i in range(50)), ("GET", "k49"))
+        applied = int(node.info()["raft_applied_index"])  # applying does not wait for the node's own disk
+        wait_for("the journal", lambda: int(node.info()["raft_durable_index"]) >= applied)
         sizes = {path: os.path.getsize(path) for path in glob.glob(f"{node.dir}/topics/*.seg")}
         node.kill()
         assert sizes and inspect(node)["state"]["unapplied_writes"] > 50
