@@ -72,8 +72,8 @@ class App:
     def c_api(self, source, *args, **variables):
         return self.run(PYTHON, "-S", "-c", f"{C_API}if True:{source}", *args, **variables)
 
-    def tool(self, *words, **variables):
-        return self.run(HOLDFAST, *words, preload=False, **{"HOLDFAST_LINKS": None, **variables})
+    def tool(self, *words, program=HOLDFAST, **variables):
+        return self.run(program, *words, preload=False, **{"HOLDFAST_LINKS": None, **variables})
 
     def write(self, name, content, mode=0o644):
         (self.dir / name).parent.mkdir(exist_ok=True)
