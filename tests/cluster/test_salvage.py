@@ -225,7 +225,8 @@ def test_a_saved_node_has_the_writes_of_its_journal():
         node.call("SQL.EXEC", "CREATE TABLE t AS SELECT 'row'")
         pipeline(node.conn(), *(("SET", f"k{i}", i) for i in range(50)), ("GET", "k49"))
         applied = int(node.info()["raft_applied_index"])  # applying does not wait for the node's own disk
-        wait_for("the journal", lambda: int(node.info()["raft_durable_index"]) >= applied)
+        wait_for("the journal", lambda: all(int(index) >= applied for index in re.findall(
+            r"match_index=(\d+)", c.leader().call("INFO", "members").decode())))
         sizes = {path: os.path.getsize(path) for path in glob.glob(f"{node.dir}/topics/*.seg")}
         node.kill()
         assert sizes and inspect(node)["state"]["unapplied_writes"] > 50
