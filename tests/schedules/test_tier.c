@@ -367,6 +367,14 @@ START_TEST(test_a_late_block_is_kept_for_the_next_attempt)
 }
 END_TEST
 
+static void delete_first_segment(void)
+{
+    for (struct object *o = objects; o < objects + n_objects; o++)
+        if (o->exists && memmem(o->bytes.data, o->bytes.len, "record-0-", strlen("record-0-")))
+            o->exists = false;
+    ck_assert_uint_eq(count_objects(), 2);
+}
+
 /* The state has returned the blocks of a fetch, which are then trimmed before the node reads them. A hold keeps their
  * files. Without a file, the trim precedes the search for the object, or the object is deleted before it is read. */
 START_TEST(test_a_fetch_that_races_a_trim_is_out_of_range)
@@ -388,7 +396,10 @@ START_TEST(test_a_fetch_that_races_a_trim_is_out_of_range)
     topics_send(s, 1, &a, is_kafka ? "_fetch 0 2000 1 1000 t 0 0 1000" : "HF.FETCH t 0 0 COUNT 1");
     story_run(s, 50);
     ck_assert_str_eq(topics_ask(s, 0, "HF.TOPIC TRIM t 0 20"), "20");
-    story_until(s, 10, count_objects() <= 1);
+    if (moment == BEFORE_GET) /* the leader may delete the object later than the fetch waits */
+        delete_first_segment();
+    else
+        story_until(s, 10, count_objects() <= 1);
     story_run(s, moment == BEFORE_GET ? 50 : 3000); /* a commit of the store makes the files due */
     ck_assert_msg(!a.is_done, "%.200s", a.text);
     hf_sim_node_ration(n->fake, executor, UINT64_MAX);
