@@ -9,7 +9,7 @@ from harness import (CLEAN, HOLDFAST, HOLDFASTD, Cluster, ReplyError, at, need_c
                      tool, wait_for)
 from hrana_wire import Stream, refusal
 from kafka_wire import Kafka, batch
-from releases import old_server
+from releases import NEW_LEVEL, finalize, level, old_server
 from replies import as_map, connect_as, error_if_any, error_of, outcomes
 from sites import Sites, Wan
 
@@ -65,6 +65,8 @@ def resume(nodes):
     for node in nodes:
         wait_for("the node to resume", lambda: node.counter(GAUGE) == 0)
         assert node.wait_ready().call("SET", "k", "resumed") == "OK"
+    if level(nodes[0]) < NEW_LEVEL:  # the fence follows the end of the hold
+        finalize(nodes)
     assert nodes[0].call("HF.LOCK", "resumed", 1000) > 10 ** 15, "the recovered cluster may have issued this token"
 
 
