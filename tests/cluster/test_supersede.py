@@ -65,7 +65,8 @@ def resume(nodes):
     for node in nodes:
         wait_for("the node to resume", lambda: node.counter(GAUGE) == 0)
         assert node.wait_ready().call("SET", "k", "resumed") == "OK"
-    if level(nodes[0]) < NEW_LEVEL:  # the fence follows the end of the hold
+    if level(nodes[0]) < NEW_LEVEL:  # the fence follows the end of the hold, which needs every member
+        holdfast("member", "remove", "west", *at(nodes[0]))
         finalize(nodes)
     assert nodes[0].call("HF.LOCK", "resumed", 1000) > 10 ** 15, "the recovered cluster may have issued this token"
 
