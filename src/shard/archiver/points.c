@@ -74,7 +74,7 @@ struct points {
     bool has_news;    /* for the other shards */
     uint64_t id, paused_ns;
     struct hf_call *logging;
-    struct hf_holder *holder;
+    struct hf_write_holder *holder;
 
     /* the poll */
     enum call_kind kind;
@@ -544,7 +544,7 @@ static bool check_step(struct points *p, struct hf_slice error)
 {
     if (error.len == 0 && (p->step == PAUSING || !p->is_obsolete))
         return true;
-    hf_holder_cancel(p->holder);
+    hf_write_holder_cancel(p->holder);
     if (p->is_obsolete) {
         end_round(p);
         schedule(p, 0);
@@ -598,7 +598,7 @@ static void pause_writes(struct points *p)
 {
     struct hf_hold hold = {.id = next_id(p), .n_shards = p->n_polled, .cb = on_held, .data = p};
 
-    hf_holder_begin(p->holder, &hold);
+    hf_write_holder_begin(p->holder, &hold);
     p->id = hold.id;
     p->m.pause_due_ms = p->began_ms + p->a->policy.interval_ms;
     p->paused_ns = p->env->boot_ns(p->env);
@@ -754,7 +754,7 @@ uint64_t archiver_points_last_index(const struct hf_archiver *a)
 static void cancel_round(struct points *p)
 {
     if (p->step == PAUSING || p->step == RESUMING)
-        hf_holder_cancel(p->holder);
+        hf_write_holder_cancel(p->holder);
     hf_call_cancel(&p->logging);
     for (uint32_t shard = 0; shard < p->n_polled; shard++)
         hf_call_cancel(&p->calls[shard]);
@@ -828,7 +828,7 @@ struct points *archiver_points_open(struct hf_archiver *a)
     p->env = a->parts.env;
     p->timer = (struct hf_timer){.data = p, .cb = on_timer};
     p->links = (struct hf_mesh_listener){.data = p, .cb = on_links};
-    p->holder = hf_holder_open(p->env, a->parts.state, a->parts.mesh);
+    p->holder = hf_write_holder_open(p->env, a->parts.state, a->parts.mesh);
     p->pause_time = hf_stats_histogram(
         stats, "archive_point_pause_seconds", NULL,
         "On the leader of shard 0: time from the start of a restore point until all shards have resumed writes");
@@ -842,7 +842,7 @@ struct points *archiver_points_open(struct hf_archiver *a)
 void archiver_points_stop(struct points *p)
 {
     archiver_points_review(p);
-    hf_holder_close(p->holder);
+    hf_write_holder_close(p->holder);
     p->holder = NULL;
     hf_mesh_remove_listener(p->a->parts.mesh, &p->links);
 }

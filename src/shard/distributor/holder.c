@@ -18,7 +18,7 @@
 enum phase { IDLE, GATHERING, KEEPING, CANCELING };
 
 struct part {
-    struct hf_holder *h;
+    struct hf_write_holder *h;
     struct hf_call *call;
     uint32_t shard, n_releases;
     bool is_held;
@@ -27,7 +27,7 @@ struct part {
     uint64_t hold_ms;
 };
 
-struct hf_holder {
+struct hf_write_holder {
     struct hf_env *env;
     struct hf_state *state;
     struct hf_mesh *mesh;
@@ -42,12 +42,12 @@ struct hf_holder {
     struct hf_call *late_releases[HF_SHARDS_MAX]; /* by shard, for points that have been replaced */
 };
 
-static uint64_t now_ms(const struct hf_holder *h)
+static uint64_t now_ms(const struct hf_write_holder *h)
 {
     return h->env->boot_ms(h->env);
 }
 
-static void wake_at(struct hf_holder *h, uint64_t at_ms)
+static void wake_at(struct hf_write_holder *h, uint64_t at_ms)
 {
     uint64_t now = now_ms(h);
 
@@ -67,7 +67,7 @@ static void note_error(const struct part *p, struct hf_slice why)
 
 static void submit(struct part *p, struct hf_call **slot, const char *name, uint64_t argument, hf_call_cb *cb)
 {
-    const struct hf_holder *h = p->h;
+    const struct hf_write_holder *h = p->h;
     char id[24], n_shards[24], text[24];
     struct hf_slice words[] = {hf_slice_str(name), hf_slice(id, hf_format_int64(id, (int64_t)h->hold.id)),
                                hf_slice(n_shards, hf_format_int64(n_shards, h->hold.n_shards)),
@@ -116,7 +116,7 @@ static void release_part(struct part *p)
 
 /* ---- turns --------------------------------------------------------------------------------------- */
 
-static const struct part *find_busy(const struct hf_holder *h)
+static const struct part *find_busy(const struct hf_write_holder *h)
 {
     for (const struct part *p = h->parts; p < h->parts + h->n_parts; p++)
         if (p->call != NULL)
@@ -138,7 +138,7 @@ static void check_patience(struct part *p, const struct part *awaited)
 }
 
 /* Returns true if all shards are held. */
-static bool gather(struct hf_holder *h)
+static bool gather(struct hf_write_holder *h)
 {
     const struct part *end = h->parts + h->n_parts, *awaited;
 
@@ -158,7 +158,7 @@ static bool gather(struct hf_holder *h)
 
 static void on_timer(struct hf_timer *timer)
 {
-    struct hf_holder *h = timer->data;
+    struct hf_write_holder *h = timer->data;
     bool yields = now_ms(h) < h->yield_until_ms;
 
     if (h->phase == IDLE)
@@ -179,7 +179,7 @@ static void on_timer(struct hf_timer *timer)
     }
     h->phase = IDLE;
     if (*h->error)
-        hf_holder_cancel(h);
+        hf_write_holder_cancel(h);
     h->hold.cb(h->hold.data, hf_slice_str(h->error));
 }
 
@@ -193,20 +193,20 @@ static void ignore_reply(void *data, struct hf_dispatch_req *req)
 
 /* The releases of a canceled point outlast it (R796). While one is pending, that shard has not replied to a later hold
  * either, so such a hold was not extended and expires soon. */
-static void release_late(struct hf_holder *h)
+static void release_late(struct hf_write_holder *h)
 {
     for (struct part *p = h->parts; p < h->parts + h->n_parts && h->phase == CANCELING; p++)
         if ((p->is_held || p->call) && !h->late_releases[p->shard])
             submit(p, &h->late_releases[p->shard], HF_COMMAND_POINT_RELEASE, 0, ignore_reply);
 }
 
-static void forget(struct hf_holder *h)
+static void forget(struct hf_write_holder *h)
 {
     for (; h->n_parts != 0; h->n_parts--)
         hf_call_cancel(&h->parts[h->n_parts - 1].call);
 }
 
-void hf_holder_begin(struct hf_holder *h, const struct hf_hold *hold)
+void hf_write_holder_begin(struct hf_write_holder *h, const struct hf_hold *hold)
 {
     release_late(h);
     forget(h);
@@ -221,15 +221,15 @@ void hf_holder_begin(struct hf_holder *h, const struct hf_hold *hold)
     wake_at(h, 0);
 }
 
-void hf_holder_cancel(struct hf_holder *h)
+void hf_write_holder_cancel(struct hf_write_holder *h)
 {
     h->phase = CANCELING;
     wake_at(h, 0);
 }
 
-struct hf_holder *hf_holder_open(struct hf_env *env, struct hf_state *state, struct hf_mesh *mesh)
+struct hf_write_holder *hf_write_holder_open(struct hf_env *env, struct hf_state *state, struct hf_mesh *mesh)
 {
-    struct hf_holder *h = hf_calloc(1, sizeof *h);
+    struct hf_write_holder *h = hf_calloc(1, sizeof *h);
 
     h->env = env;
     h->state = state;
@@ -238,7 +238,7 @@ struct hf_holder *hf_holder_open(struct hf_env *env, struct hf_state *state, str
     return h;
 }
 
-void hf_holder_close(struct hf_holder *h)
+void hf_write_holder_close(struct hf_write_holder *h)
 {
     if (h == NULL)
         return;

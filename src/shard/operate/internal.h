@@ -99,7 +99,7 @@ struct hf_operator {
         struct hf_operation *op; /* NULL = this node makes no point */
         uint64_t id;
         uint32_t n_shards;
-        struct hf_holder *holder; /* created on first use */
+        struct hf_write_holder *holder; /* created on first use */
     } making;
 
     struct hf_dispatcher *dispatcher;

@@ -122,7 +122,7 @@ static void on_resumed(void *data, const struct hf_dispatch_req *req, struct hf_
 
     (void)req;
     if (error.len != 0 && o->making.op != NULL)
-        hf_holder_cancel(o->making.holder);
+        hf_write_holder_cancel(o->making.holder);
     finish(o, error);
 }
 
@@ -160,8 +160,8 @@ static void make(struct hf_operator *o, struct hf_operation *op, uint64_t id, ui
     o->making.id = id;
     o->making.n_shards = n_shards;
     if (o->making.holder == NULL)
-        o->making.holder = hf_holder_open(o->env, o->state, o->mesh);
-    hf_holder_begin(o->making.holder, &hold);
+        o->making.holder = hf_write_holder_open(o->env, o->state, o->mesh);
+    hf_write_holder_begin(o->making.holder, &hold);
 }
 
 void hf_operate_backup_point(void *data, struct hf_operation *op, enum hf_backup_point_op what, uint64_t id,
@@ -190,7 +190,7 @@ void hf_operate_backup_point(void *data, struct hf_operation *op, enum hf_backup
 
 void hf_operate_point_close(struct hf_operator *o)
 {
-    hf_holder_close(o->making.holder);
+    hf_write_holder_close(o->making.holder);
     finish(o, hf_slice_str("this node is shutting down"));
     if (o->point.id != 0) /* the state is closed already */
         forget(o);
