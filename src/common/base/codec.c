@@ -5,6 +5,7 @@
 #include "base/codec.h"
 
 #include "base/assert.h"
+#include "base/payer.h"
 
 #define OUT_KEPT_BYTES (256 * 1024)
 
@@ -13,6 +14,11 @@ static _Thread_local struct hf_buf thread_out;
 static struct hf_stream_codec *codec_of(struct hf_stream *s)
 {
     return HF_CONTAINER_OF(s, struct hf_stream_codec, stream);
+}
+
+static uint32_t use_payer(const struct hf_stream_codec *codec)
+{
+    return hf_payer_use(atomic_load_explicit(&codec->payer, memory_order_relaxed));
 }
 
 /* ---- the codec's side ---------------------------------------------------------------------------- */
@@ -61,13 +67,17 @@ void hf_codec_end(struct hf_stream_codec *codec)
 
 void hf_codec_input(struct hf_stream_codec *codec, const uint8_t *bytes, size_t n)
 {
+    uint32_t former = use_payer(codec);
+
     add_to(&codec->received, n);
     codec->ops->decode(codec, bytes, n);
+    (void)hf_payer_use(former);
 }
 
 int hf_codec_output(struct hf_stream_codec *codec, struct hf_message *first)
 {
     struct hf_buf *out = &thread_out;
+    uint32_t former = use_payer(codec);
     int rc = 0;
 
     codec->ops->encode(codec, first, out);
@@ -79,6 +89,7 @@ int hf_codec_output(struct hf_stream_codec *codec, struct hf_message *first)
         hf_buf_free(out);
     if (codec->has_ended)
         hf_codec_end(codec);
+    (void)hf_payer_use(former);
     return rc;
 }
 
@@ -130,6 +141,7 @@ static void hold(struct hf_stream_codec *codec, struct hf_message *m)
 static void deliver(struct hf_stream_codec *codec)
 {
     struct hf_stream *s = &codec->stream;
+    uint32_t former = use_payer(codec);
 
     while (codec->held != NULL && !codec->is_stopped) {
         struct hf_message *m = codec->held;
@@ -141,6 +153,7 @@ static void deliver(struct hf_stream_codec *codec)
         m->next = NULL;
         s->events->on_message(s, m);
     }
+    (void)hf_payer_use(former);
     if (codec->is_stopped || codec->is_closed)
         return;
     stop_under(codec, false);
@@ -306,6 +319,11 @@ struct hf_stream *hf_codec_attach(struct hf_stream_codec *codec, const struct hf
     if (!is_inline(codec))
         s->ops->attach(s, codec);
     return &codec->stream;
+}
+
+void hf_codec_set_payer(struct hf_stream *s, uint32_t payer)
+{
+    atomic_store_explicit(&codec_of(s)->payer, payer, memory_order_relaxed);
 }
 
 void hf_codec_send(struct hf_stream *s, struct hf_message *first)

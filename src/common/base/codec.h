@@ -55,6 +55,7 @@ struct hf_stream_codec {
     bool is_paused, is_throttled, is_reading_ahead, has_ended;
     _Atomic uint64_t received, sent;
     _Atomic size_t kept;
+    _Atomic uint32_t payer;
 };
 
 /* ---- for the owner ------------------------------------------------------------------------------- */
@@ -63,6 +64,8 @@ struct hf_stream_codec {
  * owner must not use the protocol's members of the codec. */
 struct hf_stream *hf_codec_attach(struct hf_stream_codec *codec, const struct hf_codec_ops *ops, struct hf_stream *s,
                                   const struct hf_stream_events *events, void *data);
+/* Charges the allocations of the codec, and of on_message, to this payer (base/payer.h). */
+void hf_codec_set_payer(struct hf_stream *s, uint32_t payer);
 /* Passes a list of messages to `encode`, or discards it if the stream is closed. `s` is from hf_codec_attach. */
 void hf_codec_send(struct hf_stream *s, struct hf_message *first);
 /* The bytes that `decode` has received and `encode` has produced so far. */

@@ -69,6 +69,8 @@ struct hf_job {
     void *data;
     void (*run)(struct hf_job *job);  /* on the worker thread; may block */
     void (*done)(struct hf_job *job); /* on the loop thread */
+    uint32_t payer;                   /* of what `run` allocates (base/payer.h); 0 = that of the thread */
+    uint64_t account;                 /* of the tenant or user for whom it runs; 0 = the node */
     /* private to the env */
     struct hf_job *next;
     struct hf_executor *executor;

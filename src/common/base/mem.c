@@ -1,16 +1,151 @@
-/* mem.c: allocation that stops the process instead of failing. */
+/* mem.c: allocation that stops the process instead of failing, and the count of the heap (payer.h).
+ *
+ * A block's payer is in its last four usable bytes. Unlike a header, that keeps the alignment, and mostly fits into the
+ * bytes by which malloc rounds up. */
 #include "base/mem.h"
 
-#include "base/assert.h"
+#include "base/invariant.h"
+#include "base/payer.h"
 
+#include <malloc.h>
 #include <stdarg.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 
-/* Sizes of 0 are rounded up to 1, so that NULL can never be a good answer. */
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/asan_interface.h>
+#else
+#define ASAN_POISON_MEMORY_REGION(at, bytes)
+#define ASAN_UNPOISON_MEMORY_REGION(at, bytes)
+#endif
+
+/* ---- payers ------------------------------------------------------------------------------------------- */
+
+#define PAYERS           (1u << 18)
+#define PAYER_STRIDE     9u /* odd, so that all are reached. Consecutive connections get different cache lines */
+#define RESIDUE_BYTES    16384
+#define BATCH_BYTES      32768
+#define FIRST_OF_CLIENTS (HF_PAYER_NODE + 1)
+
+_Thread_local uint32_t hf_payer;
+_Atomic int64_t hf_mem_total;
+static _Thread_local struct {
+    int64_t pending[2], max; /* the second is the node's */
+} batch;
+static _Atomic int64_t charged[PAYERS];
+static struct {
+    uint32_t n_new, first_closed, last_closed; /* closed ones form a queue; 0 = none */
+    uint32_t next[PAYERS];
+} payers;
+
+static inline void charge(uint32_t payer, int64_t bytes)
+{
+    bool is_node = payer == HF_PAYER_NODE;
+    int64_t pending = batch.pending[is_node] + bytes;
+
+    if (payer >= FIRST_OF_CLIENTS)
+        atomic_fetch_add_explicit(&charged[payer], bytes, memory_order_relaxed);
+    if (pending > batch.max || pending < -batch.max) {
+        atomic_fetch_add_explicit(&hf_mem_total, pending, memory_order_relaxed);
+        if (is_node)
+            atomic_fetch_add_explicit(&charged[payer], pending, memory_order_relaxed);
+        pending = 0;
+    }
+    batch.pending[is_node] = pending;
+}
+
+void hf_payer_charge(uint32_t payer, int64_t bytes)
+{
+    charge(payer, bytes);
+}
+
+void hf_mem_batch(bool is_batching)
+{
+    batch.max = is_batching ? BATCH_BYTES : 0;
+    charge(HF_PAYER_NOBODY, 0);
+    charge(HF_PAYER_NODE, 0);
+}
+
+uint64_t hf_payer_bytes(uint32_t payer)
+{
+    int64_t bytes = atomic_load_explicit(&charged[payer], memory_order_relaxed);
+
+    return bytes > 0 ? (uint64_t)bytes : 0;
+}
+
+void hf_payer_close(uint32_t payer)
+{
+    if (payer < FIRST_OF_CLIENTS)
+        return;
+    payers.next[payer] = 0;
+    *(payers.first_closed != 0 ? &payers.next[payers.last_closed] : &payers.first_closed) = payer;
+    payers.last_closed = payer;
+}
+
+/* A closed payer can still have blocks, for example in a cache. Its successor must not pay for those. */
+uint32_t hf_payer_open(void)
+{
+    uint32_t payer = payers.first_closed;
+
+    if (payer != 0) {
+        payers.first_closed = payers.next[payer];
+        if (hf_payer_bytes(payer) <= RESIDUE_BYTES)
+            return payer;
+        hf_payer_close(payer);
+    }
+    while (payers.n_new < PAYERS)
+        if ((payer = payers.n_new++ * PAYER_STRIDE % PAYERS) >= FIRST_OF_CLIENTS)
+            return payer;
+    return HF_PAYER_NOBODY;
+}
+
+/* ---- blocks ------------------------------------------------------------------------------------------- */
+
+#define TRAILER_BYTES sizeof(uint32_t)
+#define TRAILER_MASK  0x9d3c0000u /* so that a block of another allocator, or an overrun, is noticed */
+#define CHUNK_BYTES   8           /* the header of malloc */
+
+static inline void *enter(uint8_t *block, uint32_t payer)
+{
+    size_t usable = malloc_usable_size(block);
+    uint32_t trailer = payer ^ TRAILER_MASK;
+
+    memcpy(block + usable - TRAILER_BYTES, &trailer, TRAILER_BYTES);
+    ASAN_POISON_MEMORY_REGION(block + usable - TRAILER_BYTES, TRAILER_BYTES);
+    charge(payer, (int64_t)usable + CHUNK_BYTES);
+    return block;
+}
+
+/* Returns its payer. */
+static inline uint32_t leave(uint8_t *block)
+{
+    size_t usable = malloc_usable_size(block);
+    uint32_t payer;
+
+    ASAN_UNPOISON_MEMORY_REGION(block + usable - TRAILER_BYTES, TRAILER_BYTES);
+    memcpy(&payer, block + usable - TRAILER_BYTES, TRAILER_BYTES);
+    payer ^= TRAILER_MASK;
+    HF_INVARIANT(payer < PAYERS);
+    charge(payer % PAYERS, -(int64_t)usable - CHUNK_BYTES);
+    return payer % PAYERS;
+}
+
+void hf_payer_take_over(uint32_t payer, void *ptr)
+{
+    if (ptr == NULL)
+        return;
+    (void)leave(ptr);
+    (void)enter(ptr, payer);
+}
+
+/* A size that overflows fails like any other that is too large. */
+static size_t with_trailer(size_t size)
+{
+    return size < PTRDIFF_MAX - TRAILER_BYTES ? size + TRAILER_BYTES : PTRDIFF_MAX;
+}
+
 static void *check_block(void *ptr, size_t size)
 {
     if (ptr == NULL)
@@ -20,7 +155,7 @@ static void *check_block(void *ptr, size_t size)
 
 void *hf_malloc(size_t size)
 {
-    return check_block(malloc(size ? size : 1), size);
+    return enter(check_block(malloc(with_trailer(size)), size), hf_payer);
 }
 
 /* Small blocks come from malloc: glibc keeps those that a thread has just freed at hand, and its calloc (before 2.41)
@@ -29,11 +164,13 @@ void *hf_malloc(size_t size)
 
 void *hf_calloc(size_t n, size_t size)
 {
-    if (n == 0 || size == 0)
-        n = size = 1;
-    if (n <= SMALL_BYTES && size <= SMALL_BYTES / n)
-        return memset(hf_malloc(n * size), 0, n * size);
-    return check_block(calloc(n, size), n > SIZE_MAX / size ? SIZE_MAX : n * size);
+    size_t bytes;
+
+    if (__builtin_mul_overflow(n, size, &bytes))
+        bytes = SIZE_MAX;
+    if (bytes <= SMALL_BYTES)
+        return memset(hf_malloc(bytes), 0, bytes);
+    return enter(check_block(calloc(1, with_trailer(bytes)), bytes), hf_payer);
 }
 
 #define HUGE_PAGE_BYTES ((size_t)2 << 20)
@@ -48,9 +185,21 @@ void *hf_calloc_table(size_t n, size_t size)
     return table;
 }
 
+void *hf_try_realloc(void *ptr, size_t size)
+{
+    uint32_t former = ptr != NULL ? leave(ptr) : HF_PAYER_NOBODY;
+    void *block = realloc(ptr, with_trailer(size));
+
+    if (block != NULL)
+        return enter(block, hf_payer);
+    if (ptr != NULL)
+        (void)enter(ptr, former);
+    return NULL;
+}
+
 void *hf_realloc(void *ptr, size_t size)
 {
-    return check_block(realloc(ptr, size ? size : 1), size);
+    return check_block(hf_try_realloc(ptr, size), size);
 }
 
 void *hf_memdup(const void *ptr, size_t size)
@@ -78,10 +227,12 @@ char *hf_asprintf(const char *fmt, ...)
     va_end(ap);
     if (n < 0)
         hf_fatal("out of memory: formatting a string failed");
-    return out;
+    return enter(check_block(realloc(out, with_trailer((size_t)n + 1)), (size_t)n), hf_payer);
 }
 
 void hf_free(void *ptr)
 {
+    if (ptr != NULL)
+        (void)leave(ptr);
     free(ptr);
 }

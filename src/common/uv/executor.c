@@ -4,6 +4,7 @@
  * takes the whole queue at once and runs the jobs in order. It returns each finished job immediately through the done
  * list of the job's executor, under the env's lock (see struct uv_env), and wakes the loop only if it is asleep. */
 #include "base/open.h"
+#include "base/payer.h"
 #include "base/worker.h"
 #include "uv/internal.h"
 
@@ -145,11 +146,24 @@ static bool wait_for_jobs(struct thread *t, struct job_list *out)
     return out->first != NULL;
 }
 
+/* What these threads keep must be charged to a client, or else to the node explicitly. */
+static bool serves_clients(const char *name)
+{
+    static const char *const prefixes[] = {"hf-sql", "hf-hrana", "hf-batches", "hf-tls", "hf-ui"};
+
+    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+        if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
+            return true;
+    return false;
+}
+
 static void *worker_main(void *arg)
 {
     struct thread *t = arg;
+    uint32_t payer = serves_clients(t->name) ? HF_PAYER_NOBODY : HF_PAYER_NODE;
     struct job_list mine;
 
+    hf_mem_batch(true);
     pthread_setname_np(pthread_self(), t->name);
     if (t->kind->nice != 0)
         (void)!nice(t->kind->nice); /* on Linux, of this thread only */
@@ -161,11 +175,13 @@ static void *worker_main(void *arg)
         while ((job = list_pop(&mine)) != NULL) {
             struct hf_executor *ex = job->executor; /* NULL for a call, which may be gone when `run` returns */
 
+            (void)hf_payer_use(job->payer != HF_PAYER_NOBODY ? job->payer : payer);
             job->run(job);
             if (ex != NULL)
                 hand_back(ex, job);
         }
     }
+    hf_mem_batch(false);
     return NULL;
 }
 

@@ -1,4 +1,5 @@
 /* io.c: starts and stops the I/O threads, and assigns the connections of their ports to them. See link.h. */
+#include "base/payer.h"
 #include "uv/link.h"
 
 #include <semaphore.h>
@@ -24,8 +25,10 @@ static void *thread_main(void *arg)
 
     name_thread(t, name);
     pthread_setname_np(pthread_self(), name);
+    hf_mem_batch(true);
     hf_uv_env_run(&t->e->env);
     hf_codec_leave_thread();
+    hf_mem_batch(false);
     return NULL;
 }
 

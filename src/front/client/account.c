@@ -22,9 +22,9 @@ static uint64_t now_of(const struct hf_clients *clients)
 
 static void set_bytes(struct hf_account *a, size_t bytes)
 {
-    HF_ASSERT(a->bytes <= a->clients->pool.bytes); /* the pool is the sum of the accounts */
-    a->clients->pool.bytes += bytes - a->bytes;
-    a->bytes = bytes;
+    HF_ASSERT(a->holder.known_bytes <= a->clients->pool.bytes); /* the pool is the sum of the accounts */
+    a->clients->pool.bytes += bytes - a->holder.known_bytes;
+    a->holder.known_bytes = bytes;
     hf_reply_pool_set_queued(a->clients->config.reply_pool, a->clients->pool.bytes);
 }
 
@@ -71,36 +71,44 @@ static void survey(struct hf_clients *clients)
     hf_tally_clear(&clients->pool.held);
     HF_LIST_EACH (struct hf_account, a, &clients->pool.accounts, in_clients) {
         hf_account_measure(a);
-        if (a->bytes == 0)
+        if (a->holder.known_bytes == 0)
             continue;
-        hf_tally_add(&clients->pool.held, owner_of(a), (int64_t)a->bytes);
-        clients->pool.passing_bytes += is_passing(a, clients->pool.surveyed_ms) ? a->bytes : 0;
+        hf_tally_add(&clients->pool.held, owner_of(a), (int64_t)a->holder.known_bytes);
+        clients->pool.passing_bytes += is_passing(a, clients->pool.surveyed_ms) ? a->holder.known_bytes : 0;
     }
     clients->pool.top = clients->pool.held.total != 0 ? hf_tally_top(&clients->pool.held) : 0;
 }
 
 /* ---- paying --------------------------------------------------------------------------------------- */
 
-static void log_payer(struct hf_account *a, const char *message, size_t bytes)
+static void log_payer(struct hf_account *a, const char *message, size_t bytes, const struct hf_tally *held,
+                      uint64_t limit)
 {
-    const struct hf_clients *clients = a->clients;
     const struct hf_rights_user *user = user_of(a);
     bool is_tenant = user != NULL && user->tenant != NULL;
     struct hf_slice name = is_tenant      ? hf_tenants_name(user->tenant)
                            : user != NULL ? hf_rights_name(user)
                                           : hf_slice_str("(none)");
 
-    HF_LOG_WARN(
-        "net", message, "%s=%.*s addr=%s protocol=%s bytes=%zu of_owner=%" PRIu64 " of_all_clients=%zu limit=%" PRIu64,
-        is_tenant ? "tenant" : "user", (int)name.len, (const char *)name.ptr, a->address, a->ops->protocol, bytes,
-        hf_tally_of(&clients->pool.held, owner_of(a)), clients->pool.bytes, clients->config.memory_bytes_max);
+    HF_LOG_WARN("net", message,
+                "%s=%.*s addr=%s protocol=%s bytes=%zu of_owner=%" PRIu64 " of_all_clients=%" PRIu64 " limit=%" PRIu64,
+                is_tenant ? "tenant" : "user", (int)name.len, (const char *)name.ptr, a->address, a->ops->protocol,
+                bytes, hf_tally_of(held, owner_of(a)), held->total, limit);
 }
 
 static enum hf_room refuse(struct hf_account *a, enum hf_room why, size_t bytes)
 {
     hf_counter_add(a->clients->pool.refusals, 1);
-    log_payer(a, "request refused: the buffers of all clients would exceed maxmemory-clients", bytes);
+    log_payer(a, "request refused: the buffers of all clients would exceed maxmemory-clients", bytes,
+              &a->clients->pool.held, a->clients->config.memory_bytes_max);
     return why;
+}
+
+static void evict(struct hf_account *a)
+{
+    a->is_evicted = a->holder.is_ended = true;
+    set_bytes(a, 0);
+    a->ops->evict(a);
 }
 
 /* Evicts accounts until the rest fits. Returns false instead of evicting `asker`. */
@@ -113,16 +121,16 @@ static bool enforce(struct hf_clients *clients, const struct hf_account *asker)
         if (!is_over_limit(clients, 0))
             break;
         HF_LIST_EACH (struct hf_account, a, &clients->pool.accounts, in_clients)
-            if (a->bytes > (largest != NULL ? largest->bytes : 0) && owner_of(a) == clients->pool.top)
+            if (a->holder.known_bytes > (largest != NULL ? largest->holder.known_bytes : 0) &&
+                owner_of(a) == clients->pool.top)
                 largest = a;
         HF_ASSERT(largest != NULL);
         if (largest == asker)
             return false;
-        log_payer(largest, "client closed: the buffers of all clients exceed maxmemory-clients", largest->bytes);
+        log_payer(largest, "client closed: the buffers of all clients exceed maxmemory-clients",
+                  largest->holder.known_bytes, &clients->pool.held, clients->config.memory_bytes_max);
         hf_counter_add(clients->output_limit, 1);
-        largest->is_evicted = true;
-        set_bytes(largest, 0);
-        largest->ops->evict(largest);
+        evict(largest);
     }
     return true;
 }
@@ -140,7 +148,7 @@ enum hf_room hf_account_make_room(struct hf_account *a, size_t growth)
 
     a->growth = growth;
     hf_account_measure(a);
-    room = enforce(a->clients, a) ? HF_ROOM_GRANTED : refuse(a, HF_ROOM_FULL, a->bytes);
+    room = enforce(a->clients, a) ? HF_ROOM_GRANTED : refuse(a, HF_ROOM_FULL, a->holder.known_bytes);
     a->growth = 0;
     hf_account_measure(a);
     return room;
@@ -244,12 +252,46 @@ enum hf_room hf_account_reserve(struct hf_account *a, size_t bytes)
     return a->room;
 }
 
+/* ---- the node's memory ---------------------------------------------------------------------------- */
+
+static struct hf_account *account_of(struct hf_holder *h)
+{
+    return HF_CONTAINER_OF(h, struct hf_account, holder);
+}
+
+static uint64_t holder_owner(struct hf_holder *h)
+{
+    return owner_of(account_of(h));
+}
+
+static bool holder_is_busy(struct hf_holder *h)
+{
+    return is_passing(account_of(h), now_of(account_of(h)->clients));
+}
+
+static void holder_end(struct hf_holder *h)
+{
+    struct hf_account *a = account_of(h);
+    const struct hf_holders *all = a->clients->config.holders;
+
+    log_payer(a, "client closed: the memory of the node is short", h->bytes, &all->held, all->limit_bytes);
+    evict(a);
+}
+
+static void holder_resume(struct hf_holder *h)
+{
+    account_of(h)->ops->resume(account_of(h));
+}
+
+static const struct hf_holder_ops holder_ops = {holder_owner, holder_is_busy, holder_end, holder_resume};
+
 /* ---- life ----------------------------------------------------------------------------------------- */
 
 void hf_account_open(struct hf_account *a, struct hf_clients *clients, const struct hf_account_ops *ops,
                      const char *address)
 {
     *a = (struct hf_account){.clients = clients, .ops = ops, .address = address};
+    hf_holder_open(&a->holder, clients->config.holders, &holder_ops);
     hf_list_prepend(&clients->pool.accounts, &a->in_clients);
 }
 
@@ -266,4 +308,5 @@ void hf_account_close(struct hf_account *a)
     set_bytes(a, 0);
     hf_gauge_set(a->clients->pool.gauge, (int64_t)a->clients->pool.bytes);
     hf_list_remove(&a->clients->pool.accounts, &a->in_clients);
+    hf_holder_close(&a->holder);
 }

@@ -20,6 +20,7 @@
 #include "acl/tenants.h"
 #include "audit/audit.h"
 #include "base/env.h"
+#include "base/holders.h"
 #include "base/list.h"
 #include "base/shares.h"
 #include "base/stats.h"
@@ -54,6 +55,7 @@ struct hf_clients_config {
     uint32_t spare_descriptors;       /* for connections on trial, besides twice HF_CLIENTS_RESERVED */
     uint64_t memory_bytes_max;        /* of all accounts; 0 = no limit */
     struct hf_reply_pool *reply_pool; /* is told their total; may be NULL */
+    struct hf_holders *holders;       /* borrowed; may be NULL */
     bool is_held;                     /* clients may connect, but fronts must not run their commands yet */
     bool is_unconfirmed;              /* no leader has reported yet whether clients need a password */
     bool is_protected;                /* protected-mode */
@@ -173,7 +175,7 @@ struct hf_account_ops {
     void (*evict)(struct hf_account *a);
     const struct hf_login *(*login)(struct hf_account *a); /* may be NULL, or return it */
     bool (*is_busy)(struct hf_account *a);                 /* it waits only for the node; may be NULL */
-    /* Ends HF_ROOM_WAIT. It must only schedule the repetition of hf_account_reserve. */
+    /* Ends HF_ROOM_WAIT, or a wait of the holder. It must only schedule the repetition of the call. */
     void (*resume)(struct hf_account *a);
 };
 
@@ -183,8 +185,12 @@ enum hf_room { HF_ROOM_GRANTED, HF_ROOM_WAIT, HF_ROOM_FULL, HF_ROOM_TOO_LARGE };
 #define HF_ROOM_TOO_LARGE_TEXT "the request needs more memory than maxmemory-clients allows; it was not executed"
 
 /* The buffers of one connection. Its owner is the tenant, or else the user; all clients without a login have the same
- * one. While all accounts together exceed memory_bytes_max, the largest account of the largest owner is evicted. */
+ * one. While all accounts together exceed memory_bytes_max, the largest account of the largest owner is evicted.
+ *
+ * Everything else that a connection keeps counts for its holder. The front must do the connection's work with that
+ * payer, give the holder to its route, and ask hf_holder_may_read before it takes a request. */
 struct hf_account {
+    struct hf_holder holder;
     bool is_evicted;
     size_t reserved; /* for the request that is arriving. The front clears it when that has arrived */
     size_t wanted;   /* by a call of hf_account_reserve that has yet to be repeated; otherwise 0 */
@@ -196,7 +202,6 @@ struct hf_account {
     const struct hf_account_ops *ops;
     const char *address;
     struct hf_list_node in_clients, in_waiting;
-    size_t bytes; /* at the last measurement */
 };
 
 /* `ops` and `address` are borrowed. */
@@ -224,7 +229,7 @@ bool hf_account_is_pressed(struct hf_account *a);
 /* Such an account should be updated when it may have shrunk, because large replies wait for the total to fall. */
 static inline bool hf_account_was_large(const struct hf_account *a)
 {
-    return a->bytes > HF_ACCOUNT_PRESSED_BYTES;
+    return a->holder.known_bytes > HF_ACCOUNT_PRESSED_BYTES;
 }
 void hf_account_close(struct hf_account *a);
 

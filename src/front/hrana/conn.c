@@ -235,10 +235,12 @@ void hf_hrana_conn_read_body(struct hf_hrana_conn *c)
 static void on_task(struct hf_task *task)
 {
     struct hf_hrana_conn *c = task->data;
+    uint32_t former = hf_payer_use(c->account.holder.payer);
 
     hf_hrana_conn_count_memory(c);
     if (!c->account.is_evicted)
         c->then(c);
+    (void)hf_payer_use(former);
 }
 
 /* ---- jobs -------------------------------------------------------------------------------------------- */
@@ -296,7 +298,7 @@ void hf_hrana_conn_work(struct hf_hrana_conn *c, void (*work)(struct hf_hrana_ca
     c->then = then;
     c->has_job = c->is_job_waiting = true;
     c->work = work;
-    c->job = (struct hf_job){.data = c, .run = run_job, .done = on_job_done};
+    c->job = (struct hf_job){.data = c, .run = run_job, .done = on_job_done, .payer = c->account.holder.payer};
     c->job_user = user_of(c);
     hf_fair_append(&c->front->jobs, c->job_user, &c->in_jobs);
     submit_next(c->front);
@@ -410,6 +412,8 @@ void hf_hrana_conn_accept(struct hf_hrana *h, struct hf_stream *s)
     c->stream = hf_hrana_wire_attach(s, &events, c);
     hf_stream_name(c->stream, true, c->address, sizeof c->address);
     hf_account_open(&c->account, h->config.clients, &account_ops, c->address);
+    hf_codec_set_payer(c->stream, c->account.holder.payer);
+    hf_payer_take_over(c->account.holder.payer, c);
     note_activity(c);
     hf_hrana_session_open(c, false);
 }

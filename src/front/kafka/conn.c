@@ -116,7 +116,8 @@ static void reserve_frame(struct hf_kafka_conn *c)
 
 static void pause_if_full(struct hf_kafka_conn *c)
 {
-    bool is_full = c->waiting_bytes >= QUEUED_BYTES_MAX || c->session.clients->config.is_held;
+    bool is_full = c->waiting_bytes >= QUEUED_BYTES_MAX || c->session.clients->config.is_held ||
+                   !hf_holder_may_read(&c->account.holder);
 
     if (is_full && !c->is_paused) {
         hf_stream_read_stop(c->stream);
@@ -189,7 +190,8 @@ static bool may_start(struct hf_kafka_conn *c)
 {
     const struct hf_kafka_flight *last = c->last_call;
 
-    if (c->first_waiting == NULL || is_stopping(c) || c->session.clients->config.is_held || has_much_unread(c))
+    if (c->first_waiting == NULL || is_stopping(c) || c->session.clients->config.is_held || has_much_unread(c) ||
+        !hf_holder_may_read(&c->account.holder))
         return false;
     if (c->first_call == NULL)
         return true;
@@ -256,6 +258,7 @@ static bool has_lost_user(const struct hf_kafka_conn *c)
 static void attend(struct hf_task *task)
 {
     struct hf_kafka_conn *c = task->data;
+    uint32_t former = hf_payer_use(c->account.holder.payer);
     bool is_open = !c->session.client.killed && !has_lost_user(c) && send_responses(c);
 
     hf_account_update(&c->account);
@@ -277,6 +280,7 @@ static void attend(struct hf_task *task)
         hf_kafka_conn_close(c, true);
     else
         pause_if_full(c);
+    (void)hf_payer_use(former);
 }
 
 /* on_end does not arrive while the queue of requests is full. */
@@ -431,6 +435,9 @@ void hf_kafka_conn_accept(struct hf_kafka *kafka, enum hf_kafka_listener listene
     c->session.login.use_of = use_of;
     hf_login_open(&c->session.login, c->session.clients, &c->session.client, c->stream);
     hf_account_open(&c->account, c->session.clients, &account_ops, c->session.client.addr);
+    hf_codec_set_payer(c->stream, c->account.holder.payer);
+    hf_payer_take_over(c->account.holder.payer, c);
+    hf_route_set_holder(c->route, &c->account.holder);
     note_activity(c);
     hf_list_prepend(&kafka->conns, &c->in_conns);
     kafka->n_streams++;

@@ -32,7 +32,6 @@ void hf_client_set_text(char **field, struct hf_slice text);
  * fieldset. On failure, returns false with the reply in err. */
 bool hf_client_import(struct hf_client *client, const struct hf_args *args, struct hf_args *words,
                       struct hf_reply *err);
-size_t hf_client_fieldset_bytes(const struct hf_client *client);
 /* Returns the number of fieldsets dropped. */
 uint32_t hf_client_drop_fieldsets(struct hf_client *client);
 

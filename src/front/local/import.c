@@ -55,15 +55,6 @@ uint32_t hf_client_drop_fieldsets(struct hf_client *client)
     return n;
 }
 
-size_t hf_client_fieldset_bytes(const struct hf_client *client)
-{
-    size_t bytes = 0;
-
-    for (const struct hf_fieldset *set = client->fieldsets; set != NULL; set = set->next)
-        bytes += sizeof *set + set->words.cap;
-    return bytes;
-}
-
 static int compare_names(const void *a, const void *b)
 {
     const struct hf_slice *left = a, *right = b;

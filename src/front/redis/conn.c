@@ -178,6 +178,7 @@ static bool can_take(struct hf_net_conn *c)
     const struct hf_net_config *config = &c->net->config;
 
     if (c->net->clients->config.is_held || c->is_held || c->sync != NULL || hf_login_is_throttled(&c->login) ||
+        !hf_holder_may_read(&c->account.holder) ||
         (hf_login_is_needed(&c->login) && hf_net_conn_unread(c) > HF_NET_STRANGER_OUTPUT_BYTES))
         return false;
     if (c->head == NULL)
@@ -290,8 +291,6 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
         hf_login_reset(&c->login);
         hf_notify_reset(&c->notify);
     }
-    if (c->client.fieldsets != NULL || c->fieldset_bytes != 0)
-        c->fieldset_bytes = hf_client_fieldset_bytes(&c->client);
     if (!c->is_closing && (c->client.is_monitor || net->monitors != NULL))
         hf_net_monitor_update(c);
     return outcome;
@@ -320,6 +319,7 @@ struct hf_route *hf_net_conn_route(struct hf_net_conn *c)
         c->route = hf_route_open(c->net->router);
         hf_route_set_ready_cb(c->route, on_route_ready, c);
         hf_route_set_client(c->route, &c->client);
+        hf_route_set_holder(c->route, &c->account.holder);
     }
     return c->route;
 }
@@ -887,8 +887,6 @@ static void on_message(struct hf_stream *s, struct hf_message *m)
 
 /* ---- maxmemory-clients --------------------------------------------------------------------------- */
 
-#define SUBSCRIPTION_BYTES 128u /* without its name */
-
 /* The codec keeps all of a long reply until it has encoded the last part, and the stream of a subscriber has about as
  * much again of what is already sent. Commands that are running have moved elsewhere, or are about to be freed. */
 static size_t measure(struct hf_account *a)
@@ -897,10 +895,9 @@ static size_t measure(struct hf_account *a)
     size_t output = hf_net_conn_unread(c) - c->shared_bytes + (c->head != NULL ? c->head->reply_at : 0);
     size_t sent = is_streaming(c) ? hf_stream_peek_queued(c->stream) : 0;
     size_t input = c->is_taking ? 0 : hf_net_conn_input_bytes(c);
-    size_t kept = c->client.multi_bytes + c->fieldset_bytes + c->notify.subscription_bytes +
-                  (size_t)c->notify.n_subscriptions * SUBSCRIPTION_BYTES;
 
-    return output + sent + c->converted_bytes + (input > a->reserved ? input : a->reserved) + c->in_flight_bytes + kept;
+    return output + sent + c->converted_bytes + (input > a->reserved ? input : a->reserved) + c->in_flight_bytes +
+           c->client.multi_bytes;
 }
 
 /* Messages are freed at once, because other subscribers would use the room before this one is closed. */
@@ -1193,6 +1190,9 @@ struct hf_net_conn *hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, 
         c->stream = hf_net_wire_attach(s, &c->codec_limits, net->output_bytes, &conn_events, c);
     }
     hf_account_open(&c->account, net->clients, &account_ops, c->client.addr);
+    if (session == NULL)
+        hf_codec_set_payer(c->stream, c->account.holder.payer);
+    hf_payer_take_over(c->account.holder.payer, c);
     c->active_ms = c->progress_ms = c->client.connected_ms;
     hf_notify_attach(net->notify, &c->notify, &c->client);
     hf_list_append(&net->conns, &c->in_conns);

@@ -135,7 +135,6 @@ struct hf_net_conn {
     uint64_t answer_bytes;      /* expected size of a reply, based on recent ones */
     size_t held_bytes;          /* replies that are not yet encoded, and their blocks */
     size_t shared_bytes;        /* the part of held_bytes that counts in the account of another subscriber */
-    size_t fieldset_bytes;      /* of HIMPORT */
     size_t converted_bytes;     /* kept by the owner of the session */
     struct hf_net_txn *txn;     /* NULL: not in MULTI, and nothing watched */
     struct hf_net_taken *taken; /* newest first */

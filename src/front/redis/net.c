@@ -352,8 +352,13 @@ static void on_task(struct hf_task *task)
 
     net->task_ms = net->env->boot_ms(net->env);
     /* Who has more to do afterwards is on the list again, for the next turn. */
-    for (uint32_t n = net->n_dirty; n != 0 && !hf_list_is_empty(&net->dirty); n--)
-        hf_net_conn_attend(HF_LIST_FIRST(struct hf_net_conn, &net->dirty, in_dirty));
+    for (uint32_t n = net->n_dirty; n != 0 && !hf_list_is_empty(&net->dirty); n--) {
+        struct hf_net_conn *c = HF_LIST_FIRST(struct hf_net_conn, &net->dirty, in_dirty);
+        uint32_t former = hf_payer_use(c->account.holder.payer);
+
+        hf_net_conn_attend(c);
+        (void)hf_payer_use(former);
+    }
     hf_notify_tracking_flush(net->notify);
     if (net->have_rights_changed)
         hf_net_login_look(net);
@@ -384,6 +389,7 @@ static void on_tick(struct hf_timer *timer)
     hf_net_slowlog_look(net); /* a setting may have come from another node */
     HF_LIST_EACH_SAFE (struct hf_net_conn, c, &net->conns, in_conns)
         hf_net_conn_tick(c, now_ms);
+    hf_holders_survey(net->clients->config.holders);
     net->env->timer_start(net->env, &net->tick, TICK_MS);
 }
 

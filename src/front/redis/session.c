@@ -122,8 +122,13 @@ struct hf_net_session *hf_net_session_open(struct hf_net *net, const struct hf_n
 
 bool hf_net_session_run(struct hf_net_session *s, const struct hf_args *args)
 {
+    uint32_t former = hf_payer_use(s->conn->account.holder.payer);
+    bool is_taken;
+
     HF_ASSERT(args->n != 0);
-    return hf_net_conn_take(s->conn, args);
+    is_taken = hf_net_conn_take(s->conn, args);
+    (void)hf_payer_use(former);
+    return is_taken;
 }
 
 void hf_net_session_deliver(struct hf_net_session *s, struct hf_buf *flat, enum hf_outcome outcome)

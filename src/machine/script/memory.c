@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/payer.h"
 
 #include <string.h>
 #include <sys/mman.h>
@@ -74,6 +75,7 @@ struct script_heap *script_heap_new(bool is_fixed)
     }
     b->usable = STEP_BYTES - offsetof(struct block, heap);
     b->heap.top = sizeof b->heap;
+    hf_payer_charge(HF_PAYER_NODE, STEP_BYTES);
     return &b->heap;
 }
 
@@ -85,10 +87,15 @@ void script_heap_limit(struct script_heap *h, uint64_t bytes)
 
 void script_heap_clear(struct script_heap *h)
 {
+    struct block *b = block_of(h);
     size_t kept = KEPT_BYTES - offsetof(struct block, heap);
 
-    if (h->top > KEPT_BYTES)
-        (void)madvise((uint8_t *)h + kept, block_of(h)->usable - kept, MADV_DONTNEED);
+    if (b->usable > kept) { /* RLIMIT_DATA counts what is writable, and a control group what is resident */
+        (void)madvise((uint8_t *)h + kept, b->usable - kept, MADV_DONTNEED);
+        (void)mprotect((uint8_t *)h + kept, b->usable - kept, PROT_NONE);
+        hf_payer_charge(HF_PAYER_NODE, -(int64_t)(b->usable - kept));
+        b->usable = kept;
+    }
     *h = (struct script_heap){.top = sizeof *h};
 }
 
@@ -106,6 +113,7 @@ static void make_usable(struct script_heap *h, uint64_t top)
     if (mprotect((uint8_t *)h + b->usable, more, PROT_READ | PROT_WRITE) != 0)
         hf_fatal("out of memory: a script needs %zu bytes more", more);
     b->usable += more;
+    hf_payer_charge(HF_PAYER_NODE, (int64_t)more);
 }
 
 static void *take(struct script_heap *h, size_t size)

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/payer.h"
 #include "base/util.h"
 #include "peer/internal.h"
 
@@ -298,9 +299,8 @@ struct hf_buf *hf_link_message_block(struct hf_link *link)
     return link->reader.is_bulk_spent ? &link->reader.bulk : NULL;
 }
 
-static void on_data(struct hf_stream *s, const uint8_t *bytes, size_t n)
+static void take_input(struct hf_link *link, const uint8_t *bytes, size_t n)
 {
-    struct hf_link *link = s->data;
     struct hf_peers *p = link->p;
     struct hf_frame_message m;
     bool has_message = false;
@@ -333,6 +333,15 @@ static void on_data(struct hf_stream *s, const uint8_t *bytes, size_t n)
                hf_frame_reader_midway(&link->reader) >= LARGE_BYTES) {
         p->events.on_progress(p->events.data, link);
     }
+}
+
+/* The sender's windows limit this memory. */
+static void on_data(struct hf_stream *s, const uint8_t *bytes, size_t n)
+{
+    uint32_t former = hf_payer_use(HF_PAYER_NODE);
+
+    take_input(s->data, bytes, n);
+    (void)hf_payer_use(former);
 }
 
 static void on_open(struct hf_stream *s)

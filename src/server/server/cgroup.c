@@ -35,10 +35,25 @@ static uint64_t cores_in(const char *dir)
     return quota > 0 && period > 0 ? (uint64_t)((quota - 1) / period + 1) : UINT64_MAX;
 }
 
+/* Version 1 reports the lowest limit of the ancestors here, whose directories a container cannot see. */
+static uint64_t inherited_memory(const char *dir)
+{
+    char *path = hf_asprintf("%s/memory.stat", dir), line[128];
+    FILE *f = fopen(path, "re");
+    uint64_t bytes = UINT64_MAX;
+
+    while (f != NULL && fgets(line, sizeof line, f) != NULL)
+        (void)!sscanf(line, "hierarchical_memory_limit %" SCNu64, &bytes);
+    if (f != NULL)
+        fclose(f);
+    hf_free(path);
+    return bytes != 0 ? bytes : UINT64_MAX;
+}
+
 static uint64_t memory_in(const char *dir)
 {
     static const char *const names[] = {"memory.max", "memory.high", "memory.limit_in_bytes" /* version 1 */};
-    uint64_t lowest = UINT64_MAX;
+    uint64_t lowest = inherited_memory(dir);
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         int64_t bytes = 0, unused = 0;

@@ -1,10 +1,14 @@
 /* memory.c: see memory.h. */
 #include "server/memory.h"
 
+#include "base/mem.h"
+#include "base/payer.h"
 #include "base/util.h"
 #include "server/cgroup.h"
 
+#include <jansson.h>
 #include <malloc.h>
+#include <openssl/crypto.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -19,6 +23,27 @@
 #define MAPPED_BYTES_MIN      (4 * MIB)  /* above the usual entries, messages and pieces of redo files */
 #define UNTRIMMED_BLOCKS_MAX  8          /* of that size, free at the end of a heap */
 
+static void *library_malloc(size_t size, const char *file, int line)
+{
+    (void)file;
+    (void)line;
+    return hf_try_realloc(NULL, size);
+}
+
+static void *library_realloc(void *ptr, size_t size, const char *file, int line)
+{
+    (void)file;
+    (void)line;
+    return hf_try_realloc(ptr, size);
+}
+
+static void library_free(void *ptr, const char *file, int line)
+{
+    (void)file;
+    (void)line;
+    hf_free(ptr);
+}
+
 /* Left to itself, glibc puts blocks of up to 32 MiB among the rows. Each leaves a gap that a few rows make too small
  * for the next one: the pieces of redo files on a node that lags cost 240 MB that way. To set one threshold stops the
  * other from adapting too. Each thread's heap keeps its own peak of smaller blocks, so a small node maps more. */
@@ -30,6 +55,9 @@ void hf_memory_setup(void)
     mallopt(M_MMAP_THRESHOLD, mapped_bytes);
     mallopt(M_TRIM_THRESHOLD, UNTRIMMED_BLOCKS_MAX * mapped_bytes);
 #endif
+    hf_mem_batch(true);
+    json_set_alloc_funcs(hf_malloc, hf_free);
+    (void)CRYPTO_set_mem_functions(library_malloc, library_realloc, library_free);
 }
 
 uint64_t hf_memory_there(uint64_t processes)

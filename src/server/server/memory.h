@@ -6,7 +6,7 @@
 
 #include <stdint.h>
 
-/* Makes malloc map large blocks separately. Call it once, before other threads exist. */
+/* Makes malloc map large blocks separately, and counts the memory of libraries. Call it first. */
 void hf_memory_setup(void);
 
 /* The memory available to this many server processes together: the lowest of the machine's, the limit of the control

@@ -33,6 +33,7 @@ struct hf_server {
     struct hf_config config;
     struct hf_stats *stats;
     struct hf_reply_pool *reply_pool;
+    struct hf_holders holders;
     struct hf_replica *node;
     struct hf_io *io; /* NULL without I/O threads */
     struct hf_clients *clients;

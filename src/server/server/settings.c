@@ -190,6 +190,7 @@ void hf_server_apply_client_settings(struct hf_server *s)
     s->clients->config.spare_descriptors = hf_descriptors_spare(s->config.maxclients, s->config.io_threads);
     s->clients->config.memory_bytes_max = clients_bytes_max(&s->config);
     s->clients->config.reply_pool = s->reply_pool;
+    s->clients->config.holders = &s->holders;
     s->clients->config.is_protected = s->config.protected_mode;
     s->clients->config.admits_others = hf_config_is_exposed(&s->config, false) &&
                                        (!s->config.protected_mode || !hf_config_is_exposed(&s->config, true));

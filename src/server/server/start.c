@@ -194,6 +194,7 @@ static int open_node(struct hf_server *s, struct hf_slice first_users, char *why
                      .no_leader_timeout_ms = c->no_leader_timeout_ms,
                      .read_wait_ms = c->read_wait_ms,
                      .reply_pool = s->reply_pool,
+                     .holders = &s->holders,
                      .users_age_ms = c->users_age_s * 1000,
                      .lane_queue_max = (uint32_t)c->pipeline_max},
         /* The node of the client has applied its settings to a forwarded command; ours may differ. */
@@ -513,6 +514,7 @@ int hf_server_start(struct hf_server *s)
     s->config.io_threads = hf_cores_for_io(s->config.io_threads, hf_cores_usable() / s->config.processes);
     s->reply_pool = hf_reply_pool_new(hf_stats_counter(s->stats, "reply_memory_refusals_total", NULL,
                                                        "Replies that were refused or discarded for lack of memory"));
+    hf_holders_init(&s->holders, s->env, hf_memory_there(s->config.processes) / s->config.processes, s->stats);
     hf_server_fit_clients(&s->config);
     hf_server_apply_settings(s);
     hf_names_reset();

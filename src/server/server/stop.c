@@ -233,6 +233,7 @@ void hf_server_close(struct hf_server *s)
     hf_keys_free(s->archive_keys);
     hf_trace_close();
     hf_audit_close();
+    hf_holders_free(&s->holders);
     hf_uv_env_close(s->env);
     hf_free(s->last_status);
     hf_reply_pool_free(s->reply_pool);

@@ -247,12 +247,14 @@ static void count_command(struct hf_dispatcher *d, struct hf_dispatch_req *req)
 static void hand_out(struct hf_dispatcher *d)
 {
     uint64_t now_ns = d->env->boot_ns(d->env);
+    uint32_t former = hf_payer;
     struct hf_dispatch_req *req;
 
     while ((req = hf_dispatch_pop(&d->done)) != NULL) {
         struct hf_lane *lane = req->lane;
 
         HF_ASSERT(req->state == REQ_DONE && lane->n > 0);
+        (void)hf_payer_use(hf_lane_payer(lane));
         lane->n--;
         if (lane->is_full || lane->is_closed)
             make_ready(lane);
@@ -290,6 +292,7 @@ static void hand_out(struct hf_dispatcher *d)
             req->cb(req);
         }
     }
+    (void)hf_payer_use(former);
 }
 
 /* ---- the run ------------------------------------------------------------------------------------------ */
@@ -309,6 +312,7 @@ static void free_lane(struct hf_lane *lane)
     remove_lane(lane);
     hf_dispatch_drop_memory(d, lane);
     hf_flows_unbind(lane);
+    hf_holder_close(&lane->remote_holder);
     hf_list_remove(&d->lanes, &lane->in_lanes);
     hf_gauge_set(d->lanes_gauge, --d->home->n_lanes);
     hf_free(lane);
@@ -395,6 +399,7 @@ static void note_deadline(struct hf_dispatcher *d, const struct hf_lane *lane)
 static enum hf_wait move_lane(struct hf_dispatcher *d, struct hf_lane *lane)
 {
     enum hf_wait wait;
+    uint32_t former;
 
     remove_lane(lane);
     if (lane->is_closed && lane->n == 0) {
@@ -403,6 +408,7 @@ static enum hf_wait move_lane(struct hf_dispatcher *d, struct hf_lane *lane)
     }
     if (lane->turn.is_waiting)
         lane->turn.waited_ns = d->turns.now_ns;
+    former = hf_payer_use(hf_lane_payer(lane));
     wait = start_waiting(d, lane);
     lane->turn.is_waiting = wait == WAIT_TURN || wait == WAIT_APPLY;
     if (wait != WAIT_MEMORY)
@@ -445,6 +451,7 @@ static enum hf_wait move_lane(struct hf_dispatcher *d, struct hf_lane *lane)
         if (!lane->is_closed && lane->on_ready)
             lane->on_ready(lane->ready_data);
     }
+    (void)hf_payer_use(former);
     return wait;
 }
 
@@ -519,6 +526,7 @@ static void on_run(struct hf_task *task)
         hand_out(d);
     } while (d->ready.n != 0 || d->wakes_all);
     d->entered_lane = 0;
+    hf_holders_look(d->config.holders);
     if (hf_plan_is_large(&d->plan)) /* of a command that was not proposed */
         hf_plan_free(&d->plan);
     if ((d->wait_leader.n != 0 || d->wait_link.n != 0 || d->wait_apply.n != 0 || d->wait_rights.n != 0) &&
@@ -589,6 +597,16 @@ void hf_lane_set_guard(struct hf_lane *lane, enum hf_clearance (*guard)(struct h
     lane->guard = guard;
 }
 
+void hf_lane_set_holder(struct hf_lane *lane, struct hf_holder *holder)
+{
+    lane->holder = holder;
+}
+
+uint32_t hf_lane_payer(const struct hf_lane *lane)
+{
+    return lane->holder != NULL ? lane->holder->payer : HF_PAYER_NOBODY;
+}
+
 /* If the message is lost, the leader closes its lane, which has the same effect. */
 static void abandon_forwarded(struct hf_lane *lane)
 {
@@ -609,6 +627,7 @@ void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req 
     lane->is_closed = true;
     lane->release = release;
     lane->owner = NULL;
+    lane->holder = NULL;
     lane->returned = NULL;
     while ((req = hf_dispatch_pop(&lane->waiting)) != NULL)
         hf_dispatch_finish(req, END_REJECTED);

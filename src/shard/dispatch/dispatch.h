@@ -19,6 +19,7 @@
 #include "acl/rights.h"
 #include "apply/apply.h"
 #include "base/env.h"
+#include "base/holders.h"
 #include "base/stats.h"
 #include "base/table.h"
 #include "command/command.h"
@@ -44,6 +45,7 @@ struct hf_dispatch_config {
     uint64_t users_age_ms;    /* if there are users, the greatest age of a state that answers a client; 0 = any */
     struct hf_rights *rights; /* the users' permissions; borrowed. NULL = everything is allowed */
     struct hf_reply_pool *reply_pool; /* borrowed; NULL = no limit */
+    struct hf_holders *holders;       /* for the clients of other nodes; borrowed. NULL = no limit */
 };
 
 /* Copies config and borrows the rest. Installs the dispatcher as the proxy's handler. `status` returns a single
@@ -342,6 +344,11 @@ struct hf_lane *hf_lane_open_as_leader(struct hf_dispatcher *d, uint64_t term);
 /* Each WRITE of the lane asks the guard whenever it is about to be proposed or forwarded. With HF_CLEARANCE_LATER it
  * waits as for a leader, and with HF_CLEARANCE_NEVER it fails with HF_OUTCOME_NO_LEADER. */
 void hf_lane_set_guard(struct hf_lane *lane, enum hf_clearance (*guard)(struct hf_dispatch_req *req));
+/* The lane's work and callbacks are charged to this holder, and its commands wait while hf_holder_may_start refuses.
+ * It is borrowed until hf_lane_close, and may be NULL. */
+void hf_lane_set_holder(struct hf_lane *lane, struct hf_holder *holder);
+/* Returns the payer for work on a command of this lane (base/payer.h). */
+uint32_t hf_lane_payer(const struct hf_lane *lane);
 /* Drops the commands that have not started, and lets those in flight finish. No cb is called any more. The lane takes
  * over the outstanding requests and later passes each to `release`. If that is NULL it calls hf_free, so the request
  * must be the first member of an hf_malloc block. */

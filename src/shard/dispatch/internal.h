@@ -75,8 +75,9 @@ enum hf_wait {
     WAIT_TURN,   /* this node is the leader, and its window is full */
     WAIT_RIGHTS, /* a change of users is in progress, or not applied here yet */
     WAIT_MEMORY, /* for its copy */
-    WAIT_APPLY,  /* for writes in flight: they show how long it will take, or have filled the proposer's memory */
-    WAIT_SIZE,   /* for eviction, or for writes in flight that may reach maxmemory */
+    WAIT_APPLY, /* for writes in flight: they show how long it will take, or have filled the proposer's memory. Also for
+                   the node's memory */
+    WAIT_SIZE,  /* for eviction, or for writes in flight that may reach maxmemory */
 };
 
 struct req_list {
@@ -112,6 +113,7 @@ struct hf_lane {
     void *ready_data;
     void (*release)(struct hf_dispatch_req *req);
     enum hf_clearance (*guard)(struct hf_dispatch_req *req);
+    struct hf_holder *holder; /* may be NULL */
     /* turns.h */
     struct {
         struct sharer *sharer;       /* of the commands in flight; NULL before the first */
@@ -137,6 +139,7 @@ struct hf_lane {
     /* remote clients */
     uint64_t stream_id; /* with which its commands are marked; 0 = they are not */
     struct hf_proxy_remote *remote;
+    struct hf_holder remote_holder;
     bool is_remote;
     bool is_from_other_shard; /* its node has no replica, so reads are recognized here and wait here */
     /* reads */
@@ -633,6 +636,8 @@ bool hf_dispatch_wait_for_topic(struct hf_dispatch_req *req);
 void hf_dispatch_leave_lines(struct hf_dispatch_req *req);
 /* The client of this lane stops waiting. */
 void hf_dispatch_leave(struct hf_lane *lane);
+/* Fails its blocking command, if that is certain to have taken nothing. */
+void hf_dispatch_fail_blocked(struct hf_lane *lane, enum hf_cause cause);
 /* Reports whether the reply is that of a leader that stepped down without knowing whether it took something. */
 bool hf_dispatch_is_open(const struct hf_dispatch_req *req);
 /* For hf_dispatch_finish, with the reply set. Frees the waiter. */

@@ -4,9 +4,10 @@
  *
  * A forwarded write arrives in take_command, takes the path of a local one from hf_lane_submit on, and its reply leaves
  * through hf_dispatch_answer_remote. */
+#include "acl/tenants.h"
 #include "base/assert.h"
 #include "base/mem.h"
-#include "dispatch/internal.h"
+#include "dispatch/wait.h"
 
 /* Bytes of other nodes' commands held here at most; beyond it they are answered with OVERLOADED. The window of
  * each stream keeps well-behaved nodes far below it. */
@@ -55,6 +56,50 @@ void hf_dispatch_answer_remote(struct hf_dispatch_req *req)
     free_remote_req(req);
 }
 
+/* ---- the node's memory -------------------------------------------------------------------------------- */
+
+static struct hf_lane *lane_of(struct hf_holder *h)
+{
+    return HF_CONTAINER_OF(h, struct hf_lane, remote_holder);
+}
+
+/* The user is bound only when a command starts. */
+static uint64_t holder_owner(struct hf_holder *h)
+{
+    const struct hf_lane *lane = lane_of(h);
+    const struct hf_dispatch_req *first = lane->waiting.first;
+
+    if (first == NULL || first->user != NULL || first->context.user.len == 0 || lane->d->config.rights == NULL)
+        return hf_tenants_account(first != NULL && first->user != NULL ? first->user : lane->turn.user);
+    return hf_tenants_account(hf_rights_find(lane->d->config.rights, first->context.user));
+}
+
+static bool holder_is_busy(struct hf_holder *h)
+{
+    return lane_of(h)->is_closed || (lane_of(h)->n != 0 && !hf_lane_is_blocked(lane_of(h)));
+}
+
+/* The connection is another node's, so only what it keeps here ends. */
+static void holder_end(struct hf_holder *h)
+{
+    struct hf_lane *lane = lane_of(h);
+    struct hf_dispatch_req *req;
+
+    h->is_ended = false;
+    hf_dispatch_fail_blocked(lane, HF_CAUSE_NO_MEMORY);
+    if (lane->n_in_flight != 0)
+        return;
+    while ((req = lane->waiting.first) != NULL && (req->waiter == NULL || !req->waiter->is_uncertain)) {
+        hf_dispatch_leave_queue(lane, req);
+        hf_dispatch_fail(req, HF_CAUSE_NO_MEMORY);
+    }
+    hf_dispatch_leave_sql(lane);
+}
+
+static const struct hf_holder_ops holder_ops = {holder_owner, holder_is_busy, holder_end, NULL};
+
+/* ---- the proxy's handler ------------------------------------------------------------------------------ */
+
 static void *open_remote(void *data, struct hf_proxy_remote *remote)
 {
     struct hf_lane *lane = hf_lane_open(data);
@@ -62,6 +107,9 @@ static void *open_remote(void *data, struct hf_proxy_remote *remote)
     lane->is_remote = true;
     lane->is_from_other_shard = hf_proxy_is_from_other_shard(remote);
     lane->remote = remote;
+    lane->holder = &lane->remote_holder;
+    hf_holder_open(lane->holder, lane->d->config.holders, &holder_ops);
+    hf_payer_take_over(lane->holder->payer, lane);
     return lane;
 }
 
@@ -83,6 +131,7 @@ static void submit_copy(struct hf_lane *lane, uint64_t sequence, uint64_t term, 
     size_t bytes = head_bytes;
     struct hf_buf message = {0};
     struct remote_req *r;
+    uint32_t former;
     bool is_kept;
     uint8_t *at;
 
@@ -97,6 +146,8 @@ static void submit_copy(struct hf_lane *lane, uint64_t sequence, uint64_t term, 
         return;
     }
     is_kept = hf_proxy_take_words(lane->remote, &message);
+    former = hf_payer_use(hf_lane_payer(lane));
+    hf_payer_take_over(hf_payer, message.data);
     r = hf_malloc(is_kept ? head_bytes : bytes);
     memset(r, 0, sizeof *r);
     r->sequence = sequence;
@@ -113,6 +164,7 @@ static void submit_copy(struct hf_lane *lane, uint64_t sequence, uint64_t term, 
     r->req.context.carrier.user = hf_dispatch_copy(&at, request->carrier.user);
     d->remote_bytes += bytes;
     hf_lane_submit(lane, &r->req);
+    (void)hf_payer_use(former);
 }
 
 static struct hf_lane *note_arrival(void *state)

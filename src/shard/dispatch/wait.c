@@ -560,6 +560,16 @@ void hf_dispatch_leave(struct hf_lane *lane)
         (void)hf_proxy_leave(lane->d->proxy, link, lane->id, lane->term);
 }
 
+void hf_dispatch_fail_blocked(struct hf_lane *lane, enum hf_cause cause)
+{
+    struct hf_waiter *w = lane->blocked != NULL ? lane->blocked->waiter : NULL;
+
+    if (w == NULL || w->state != WAITING || w->is_uncertain)
+        return;
+    hf_dispatch_set_cause(w->req, cause);
+    refuse(w);
+}
+
 bool hf_lane_is_blocked(const struct hf_lane *lane)
 {
     return lane->blocked != NULL ||

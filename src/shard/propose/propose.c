@@ -19,6 +19,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/payer.h"
 #include "base/util.h"
 #include "command/budget.h"
 #include "command/floors.h"
@@ -389,8 +390,12 @@ static void submit_batches(struct hf_proposer *p)
            (b = next_batch(p)) != NULL) {
         int rc;
 
-        if (b->entry == NULL)
+        if (b->entry == NULL) {
+            uint32_t former = hf_payer_use(HF_PAYER_NODE);
+
             b->entry = seal_batch(p, b);
+            (void)hf_payer_use(former);
+        }
         /* The role may change and entries may be committed inside this call: the batch is in no list now. */
         rc = hf_consensus_submit(p->consensus, b->entry, &b->index, &b->term);
         if (rc == HF_E_AGAIN) {
@@ -483,6 +488,7 @@ int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan
     size_t bytes = plan->payload.len + HF_ENTRY_COMMAND_HEADER_BYTES;
     struct hf_weight weight = {0};
     struct batch *b;
+    uint32_t former;
 
     if (!takes_commands(p))
         return HF_E_NOT_LEADER;
@@ -490,6 +496,9 @@ int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan
         return HF_E_LIMIT;
     if (!hf_queue_takes(p->queued_bytes, bytes, p->config.queue_bytes_max))
         return HF_E_BUSY;
+    former = hf_payer_use(HF_PAYER_NODE); /* the entry can outlive the request, for a member that lags */
+    if (plan->payload.cap > HF_BUF_LARGE_BYTES)
+        hf_payer_take_over(HF_PAYER_NODE, plan->payload.data);
     b = open_batch(p);
     hf_weigh(&weight, plan->op, hf_buf_slice(&plan->payload));
     if (b->n_commands == HF_FLOORS_COMMANDS_MAX ||
@@ -502,6 +511,7 @@ int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan
     if (!hf_entry_move(&b->writer, plan->op, &plan->payload))
         HF_UNREACHABLE();
     hf_senders_add(&b->senders, b->n_commands, req->user);
+    (void)hf_payer_use(former);
     if (req->trace != 0 && b->trace == 0) {
         b->trace = req->trace;
         b->traced_ns = p->env->boot_ns(p->env);

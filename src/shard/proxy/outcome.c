@@ -61,6 +61,10 @@ static const struct {
     [HF_CAUSE_LEADER_BUSY] =
         {HF_OUTCOME_OVERLOADED,
          "OVERLOADED Too many commands are waiting at the leader; the command was not executed; retry later", NULL},
+    [HF_CAUSE_NO_MEMORY] = {HF_OUTCOME_OVERLOADED,
+                            "OVERLOADED The clients of this user hold too much of the leader's memory; the command "
+                            "was not executed",
+                            NULL},
     [HF_CAUSE_TOO_LARGE_FOR_LOG] = {HF_OUTCOME_TOO_LARGE,
                                     "ERR the command is too large for the log; it was not executed", NULL},
     [HF_CAUSE_TOO_LARGE_TO_FORWARD] =

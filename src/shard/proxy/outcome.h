@@ -44,6 +44,7 @@ enum hf_cause {
     HF_CAUSE_CROSS_SLOT,
     HF_CAUSE_SOME_SHARDS,
     HF_CAUSE_HOLE,
+    HF_CAUSE_NO_MEMORY,
 };
 
 enum hf_outcome hf_outcome_of(enum hf_cause cause);

@@ -60,6 +60,7 @@ struct hf_route {
     uint32_t n_lanes;       /* above the highest in use */
     struct hf_lane_owner owner;
     enum hf_clearance (*guard)(struct hf_dispatch_req *req);
+    struct hf_holder *holder;
     uint32_t layout;       /* by which the commands in the lanes were routed */
     struct hf_lane *fence; /* the other lanes wait until this one is empty; NULL = none */
     /* The commands that are in no lane, in the order of their submission. Each holds its user. */

@@ -76,6 +76,7 @@ static struct hf_lane *open_lane(struct hf_route *route, struct hf_dispatcher *d
     hf_dispatcher_set_reroute(d, reroute, route->router);
     hf_lane_set_owner(lane, &route->owner);
     hf_lane_set_guard(lane, route->guard);
+    hf_lane_set_holder(lane, route->holder);
     hf_lane_set_ready_cb(lane, on_lane_ready, route);
     return lane;
 }
@@ -645,6 +646,12 @@ void hf_route_set_guard(struct hf_route *route, enum hf_clearance (*guard)(struc
 {
     route->guard = guard;
     hf_lane_set_guard(route->own, guard);
+}
+
+void hf_route_set_holder(struct hf_route *route, struct hf_holder *holder)
+{
+    route->holder = holder;
+    hf_lane_set_holder(route->own, holder);
 }
 
 void hf_route_set_client(struct hf_route *route, const struct hf_client *client)

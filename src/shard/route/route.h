@@ -44,6 +44,8 @@ void hf_route_set_guard(struct hf_route *route, enum hf_clearance (*guard)(struc
 /* See hf_lane_set_client. */
 struct hf_client;
 void hf_route_set_client(struct hf_route *route, const struct hf_client *client);
+/* Likewise for hf_lane_set_holder. */
+void hf_route_set_holder(struct hf_route *route, struct hf_holder *holder);
 /* For the guard: returns the shard whose lane has the command. */
 uint32_t hf_route_shard_of(const struct hf_route *route, const struct hf_dispatch_req *req);
 bool hf_route_unblock(struct hf_route *route, enum hf_unblock how);

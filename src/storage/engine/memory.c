@@ -11,6 +11,7 @@
 #include "engine/memory.h"
 
 #include "base/assert.h"
+#include "base/payer.h"
 #include "engine/guard_internal.h"
 #include "engine/preempt.h"
 
@@ -66,6 +67,12 @@ static void link_block(struct heap_block *b)
         b->prev->next = b->next->prev = b;
 }
 
+/* With the header of malloc, and half of the step by which it rounds. */
+static void count_block(const struct heap_block *b, int sign)
+{
+    hf_payer_charge(b->payer, sign * (int64_t)(b->bytes + sizeof *b + 12));
+}
+
 static void *allocate(int bytes)
 {
     struct hf_guard_memory *m = current;
@@ -75,7 +82,8 @@ static void *allocate(int bytes)
     b = m == NULL || may_grow(m, bytes) ? malloc(sizeof *b + (size_t)bytes) : NULL;
     if (b == NULL)
         return NULL;
-    *b = (struct heap_block){.bytes = (uint64_t)bytes};
+    *b = (struct heap_block){.bytes = (uint32_t)bytes, .payer = hf_payer};
+    count_block(b, 1);
     if (heap != NULL) {
         b->prev = &heap->blocks;
         b->next = heap->blocks.next;
@@ -98,6 +106,7 @@ static void release(void *p)
         b->prev->next = b->next;
         b->next->prev = b->prev;
     }
+    count_block(b, -1);
     free(b);
     if (m != NULL) {
         m->used -= bytes;
@@ -116,7 +125,9 @@ static void *reallocate(void *p, int bytes)
     b = m == NULL || more <= 0 || may_grow(m, more) ? realloc(block_of(p), sizeof *b + (size_t)bytes) : NULL;
     if (b == NULL)
         return NULL;
-    b->bytes = (uint64_t)bytes;
+    count_block(b, -1);
+    b->bytes = (uint32_t)bytes;
+    count_block(b, 1);
     link_block(b);
     if (m != NULL)
         m->used += more;
@@ -165,6 +176,7 @@ void heap_clear(struct heap *h)
 {
     for (struct heap_block *b = h->blocks.next, *next; b != &h->blocks; b = next) {
         next = b->next;
+        count_block(b, -1);
         free(b);
     }
     heap_init(h);

@@ -6,7 +6,8 @@
 
 struct heap_block {
     struct heap_block *prev, *next; /* NULL if it belongs to no heap */
-    uint64_t bytes;                 /* of the contents, which follow */
+    uint32_t bytes;                 /* of the contents, which follow */
+    uint32_t payer;
 };
 
 /* The memory of one connection. */

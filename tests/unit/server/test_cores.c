@@ -63,6 +63,7 @@ START_TEST(the_lowest_memory_limit_of_a_group_and_its_ancestors_counts)
         {"memory/a/memory.limit_in_bytes", "5000\n", 6000},
         {"groups", "3:cpu:/a\n2:memory:/b\n", 9000},
         {"groups", "3:cpu:/b\n2:hugetlb,memory:/a/missing\n0::/\n", 5000},
+        {"memory/memory.stat", "cache 1\nhierarchical_memory_limit 4000\nhierarchical_memsw_limit 3000\n", 4000},
     };
     char dir[] = "/tmp/holdfast-cores-XXXXXX";
 
