@@ -323,6 +323,12 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} has refused clients, because there are too many
           description: Raise the setting maxclients, or look for clients that do not close their connections.
+      - alert: HoldfastClientsExhaustMemory
+        expr: increase(holdfast_heap_ended_clients_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} has ended clients, because its memory was short
+          description: Its log names the tenant or user. Reduce what those clients keep open, or add memory.
 
   - name: holdfast-machines
     rules:

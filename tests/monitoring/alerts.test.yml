@@ -23,6 +23,7 @@ tests:
       - {series: 'holdfast_error_replies_by_word_total{cluster="main", instance="a", word="UNKNOWN"}', values: 0+60x200}
       - {series: 'holdfast_error_replies_by_word_total{cluster="main", instance="a", word="ERR"}', values: 0+60000x200}
       - {series: 'holdfast_net_connections_rejected_total{instance="a"}', values: 7x200}
+      - {series: 'holdfast_heap_ended_clients_total{instance="a"}', values: 7x200}
       - {series: 'holdfast_disk_space_level{instance="a"}', values: 0x200}
       - {series: 'holdfast_journal_no_space{instance="a"}', values: 0x200}
       - {series: 'holdfast_disk_free_bytes{instance="a"}', values: 1e11-1e6x200}
@@ -263,6 +264,7 @@ tests:
       - {series: 'holdfast_commands_processed_total{cluster="main", instance="a"}', values: 0+6000x60}
       - {series: 'holdfast_error_replies_by_word_total{cluster="main", instance="a", word="NOLEADER"}', values: 0+600x60}
       - {series: 'holdfast_net_connections_rejected_total{instance="a"}', values: 0+1x60}
+      - {series: 'holdfast_heap_ended_clients_total{instance="a"}', values: 0+1x60}
       - {series: 'holdfast_disk_space_level{instance="a"}', values: 2x60}
       - {series: 'holdfast_journal_no_space{instance="b"}', values: 1x60}
       - {series: 'holdfast_disk_free_bytes{instance="c"}', values: 1e10-1e7x60}
@@ -299,6 +301,7 @@ tests:
           - {labels: '{alertname="HoldfastLeaderChanges"}', value: 1}
           - {labels: '{alertname="HoldfastRequestsFail"}', value: 1}
           - {labels: '{alertname="HoldfastConnectionsRefused"}', value: 1}
+          - {labels: '{alertname="HoldfastClientsExhaustMemory"}', value: 1}
           - {labels: '{alertname="HoldfastDiskFull"}', value: 2}
           - {labels: '{alertname="HoldfastDiskFillsUp"}', value: 1}
           - {labels: '{alertname="HoldfastReserveReached"}', value: 1}

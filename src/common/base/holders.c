@@ -60,6 +60,7 @@ void hf_holders_survey(struct hf_holders *all)
     all->surveyed_bytes = hf_mem_bytes();
     note_shortage(all);
     hf_gauge_set(all->heap, (int64_t)all->surveyed_bytes);
+    hf_gauge_set(all->allowed, (int64_t)allowed_bytes(all));
     hf_gauge_set(all->clients, (int64_t)all->held.total);
     hf_gauge_set(all->unaccounted,
                  (int64_t)minus(all->surveyed_bytes, all->held.total + hf_payer_bytes(HF_PAYER_NODE)));
@@ -107,9 +108,16 @@ static void end_largest(struct hf_holders *all, uint64_t owner, uint64_t bytes)
 static void shed(struct hf_holders *all)
 {
     struct hf_tally lasting = {0};
-    uint64_t allowed = allowed_bytes(all), goal = allowed - allowed / 8;
-    bool is_due = all->env->boot_ms(all->env) >= all->short_since_ms + PATIENCE_MS;
+    uint64_t now_ms = all->env->boot_ms(all->env), allowed = allowed_bytes(all), goal;
+    bool is_due = now_ms >= all->short_since_ms + PATIENCE_MS;
 
+    /* Those that have waited fill the room again at once, and need not show a second time that waiting is useless. What
+     * the ended ones have not freed yet looks like the node's own memory, and must not lower the allowance. */
+    if (now_ms < all->shed.until_ms) {
+        is_due = true;
+        allowed = allowed > all->shed.allowed_bytes ? allowed : all->shed.allowed_bytes;
+    }
+    goal = allowed - allowed / 8;
     HF_LIST_EACH (struct hf_holder, h, &all->all, in_all)
         hf_tally_add(&lasting, h->owner, is_lasting(h) ? (int64_t)h->bytes : 0);
     if (lasting.total > (is_due ? goal : allowed + allowed / 2)) {
@@ -117,6 +125,8 @@ static void shed(struct hf_holders *all)
         uint64_t lead = hf_tally_of(&lasting, owner) - hf_tally_largest(&lasting, owner);
 
         end_largest(all, owner, hf_min_u64(lasting.total - goal, lead));
+        all->shed.until_ms = now_ms + PATIENCE_MS;
+        all->shed.allowed_bytes = allowed;
     }
     hf_tally_clear(&lasting);
 }
@@ -190,14 +200,13 @@ void hf_holders_init(struct hf_holders *all, struct hf_env *env, uint64_t limit_
 {
     *all = (struct hf_holders){.limit_bytes = limit_bytes, .env = env, .poll = {.data = all, .cb = on_poll}};
     all->heap = hf_stats_gauge(stats, "heap_bytes", NULL, "Memory that the process has allocated");
-    all->clients = hf_stats_gauge(stats, "heap_clients_bytes", NULL,
-                                  "The part of the heap that is kept for clients, including those of other nodes");
+    all->clients = hf_stats_gauge(stats, HF_METRIC_HEAP_CLIENTS, NULL, HF_METRIC_HEAP_CLIENTS_HELP);
+    all->allowed = hf_stats_gauge(stats, HF_METRIC_HEAP_LIMIT, NULL, HF_METRIC_HEAP_LIMIT_HELP);
     all->unaccounted = hf_stats_gauge(stats, "heap_unaccounted_bytes", NULL,
                                       "The part of the heap that belongs neither to a client nor to the state or log");
     all->waits = hf_stats_counter(stats, "heap_waits_total", NULL,
                                   "Times that a connection was not read because the node's memory was short");
-    all->ends = hf_stats_counter(stats, "heap_ended_clients_total", NULL,
-                                 "Clients that were disconnected or failed because the node's memory was short");
+    all->ends = hf_stats_counter(stats, HF_METRIC_HEAP_ENDS, NULL, HF_METRIC_HEAP_ENDS_HELP);
     hf_holders_survey(all);
 }
 

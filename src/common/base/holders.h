@@ -11,6 +11,13 @@
 #include "base/shares.h"
 #include "base/stats.h"
 
+#define HF_METRIC_HEAP_CLIENTS      "heap_clients_bytes"
+#define HF_METRIC_HEAP_CLIENTS_HELP "The part of the heap that is kept for clients, including those of other nodes"
+#define HF_METRIC_HEAP_LIMIT        "heap_clients_limit_bytes"
+#define HF_METRIC_HEAP_LIMIT_HELP   "The size of that part at which the largest tenants or users are no longer read"
+#define HF_METRIC_HEAP_ENDS         "heap_ended_clients_total"
+#define HF_METRIC_HEAP_ENDS_HELP    "Clients that were disconnected or failed because the node's memory was short"
+
 struct hf_holder;
 
 /* None of these may open or close a holder. */
@@ -45,8 +52,11 @@ struct hf_holders {
     uint64_t calm_bytes;     /* the same, or 0 while memory is short */
     uint64_t short_since_ms; /* 0 = memory is not short */
     uint64_t top_bytes;      /* of the largest owner */
+    struct {
+        uint64_t until_ms, allowed_bytes;
+    } shed; /* after holders were ended */
     struct hf_timer poll;
-    struct hf_gauge *heap, *clients, *unaccounted;
+    struct hf_gauge *heap, *clients, *allowed, *unaccounted;
     struct hf_counter *waits, *ends;
 };
 

@@ -108,6 +108,7 @@ void hf_kafka_visit_clients(struct hf_kafka *kafka, bool (*cb)(void *arg, struct
         bool wants_more;
 
         client->query_bytes = hf_kafka_conn_input_bytes(c);
+        client->heap_bytes = hf_payer_bytes(c->account.holder.payer);
         client->output_bytes = hf_stream_peek_queued(c->stream);
         client->input_total = hf_codec_received(c->stream);
         client->output_total = hf_codec_sent(c->stream);

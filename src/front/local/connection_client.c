@@ -15,6 +15,14 @@ static const char *text_or_empty(const char *s)
     return s != NULL ? s : "";
 }
 
+/* Replies are built on other threads, so they are not charged to the client. */
+static uint64_t memory_of(const struct hf_client *c)
+{
+    uint64_t buffers = c->query_bytes + c->output_bytes + c->multi_bytes + sizeof *c;
+
+    return c->heap_bytes > buffers ? c->heap_bytes : buffers;
+}
+
 /* There is no boot clock here: for CLIENT LIST the client that asks has just sent a command, so its last_command_ms is
  * the present. */
 void hf_client_describe(struct hf_buf *b, const struct hf_client *c, uint64_t now_ms)
@@ -60,8 +68,7 @@ void hf_client_describe(struct hf_buf *b, const struct hf_client *c, uint64_t no
                   c->id, c->addr, c->laddr, c->fd, text_or_empty(c->name), age_ms / 1000, idle_ms / 1000, flags,
                   c->database, n_subscriptions[HF_SUBSCRIPTION_CHANNEL], n_subscriptions[HF_SUBSCRIPTION_PATTERN],
                   n_subscriptions[HF_SUBSCRIPTION_SHARD], c->is_in_multi ? (int64_t)c->n_queued : -1, c->n_watched,
-                  c->query_bytes, c->multi_bytes, c->output_bytes != 0, c->output_bytes,
-                  c->query_bytes + c->output_bytes + c->multi_bytes + (uint64_t)sizeof(*c),
+                  c->query_bytes, c->multi_bytes, c->output_bytes != 0, c->output_bytes, memory_of(c),
                   c->last_command != NULL ? c->last_command : "NULL", (int)c->user.len, (const char *)c->user.ptr,
                   hf_tracking_redirect(c), c->protocol, text_or_empty(c->lib_name), text_or_empty(c->lib_ver));
     if (c->tenant != NULL)

@@ -2,6 +2,7 @@
  * the format of Redis. INFO runs on the state thread of the client's node, so the store and raft sections describe
  * the same moment. */
 #include "base/drill.h"
+#include "base/holders.h"
 #include "base/mem.h"
 #include "base/series.h"
 #include "base/sqlite_version.h"
@@ -184,6 +185,9 @@ static void put_memory(struct info *info)
     put_human(info, "used_memory_peak_human", m.peak);
     put(info, "used_memory_dataset", m.size.bytes);
     put(info, "used_memory_dataset_partial", m.size.is_partial);
+    put(info, "used_memory_heap", hf_mem_bytes());
+    put(info, "used_memory_clients", gauge(info, HF_METRIC_HEAP_CLIENTS, HF_METRIC_HEAP_CLIENTS_HELP));
+    put(info, "used_memory_clients_limit", gauge(info, HF_METRIC_HEAP_LIMIT, HF_METRIC_HEAP_LIMIT_HELP));
     put(info, "maxmemory", m.limit.bytes);
     put_human(info, "maxmemory_human", m.limit.bytes);
     put_text(info, "maxmemory_policy", hf_policy_names[m.limit.policy]);

@@ -32,6 +32,7 @@ static void local_clients(void *data, bool (*cb)(void *arg, struct hf_client *cl
 
         hf_net_conn_update_totals(c);
         c->client.query_bytes = hf_net_conn_input_bytes(c);
+        c->client.heap_bytes = hf_payer_bytes(c->account.holder.payer);
         c->client.output_bytes = hf_net_conn_unread(c);
         c->client.is_blocked = c->route != NULL && hf_route_is_blocked(c->route);
         more = cb(arg, &c->client);

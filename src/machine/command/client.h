@@ -53,6 +53,7 @@ struct hf_client {
     enum hf_client_reply_mode reply_mode;   /* SKIP: the next command's reply is dropped, then ON */
     uint64_t connected_ms, last_command_ms; /* boot clock */
     const char *last_command;               /* static name or NULL */
+    uint64_t heap_bytes;                    /* charged to it (base/payer.h) */
     uint64_t query_bytes, output_bytes, commands, input_total, output_total;
     int fd;
     enum hf_read_level read_level; /* for reads outside HF.READ */

@@ -18,6 +18,7 @@ int main(void)
     suite_add_tcase(suite, json_case());
     suite_add_tcase(suite, table_case());
     suite_add_tcase(suite, heap_case());
+    suite_add_tcase(suite, holders_case());
     suite_add_tcase(suite, shares_case());
     suite_add_tcase(suite, list_case());
     suite_add_tcase(suite, backoff_case());

@@ -12,6 +12,7 @@ TCase *crashpoint_case(void);
 TCase *errors_case(void);
 TCase *fs_case(void);
 TCase *heap_case(void);
+TCase *holders_case(void);
 TCase *shares_case(void);
 TCase *json_case(void);
 TCase *list_case(void);

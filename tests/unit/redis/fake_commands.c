@@ -427,12 +427,6 @@ bool hf_client_import(struct hf_client *client, const struct hf_args *args, stru
     return false;
 }
 
-size_t hf_client_fieldset_bytes(const struct hf_client *client)
-{
-    (void)client;
-    return 0;
-}
-
 uint32_t hf_client_drop_fieldsets(struct hf_client *client)
 {
     (void)client;

@@ -47,6 +47,12 @@ void hf_route_set_client(struct hf_route *route, const struct hf_client *client)
     (void)client;
 }
 
+void hf_route_set_holder(struct hf_route *route, struct hf_holder *holder)
+{
+    (void)route;
+    (void)holder;
+}
+
 uint32_t hf_route_shard_of(const struct hf_route *route, const struct hf_dispatch_req *req)
 {
     (void)route;
