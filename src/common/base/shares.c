@@ -3,6 +3,10 @@
 
 #include "base/mem.h"
 
+/* Leads that differ by less than this for each user count as equal. Otherwise thousands of users with tiny items would
+ * all be visited for each item. */
+#define VISIT_NS 100u
+
 struct holder {
     struct hf_table_link link;
     uint64_t user, amount;
@@ -200,8 +204,36 @@ void hf_fair_prefer_least(struct hf_fair_queue *q, const struct hf_tally *held)
     hf_list_prepend(&q->turns, &found->in_turns);
 }
 
+struct hf_fair_node *hf_fair_choose(struct hf_fair_queue *q)
+{
+    struct hf_tally *lead = &q->lead_ns;
+    uint64_t ns;
+
+    if (lead->total == 0 || q->users.n == 0)
+        return hf_fair_first(q);
+    hf_fair_prefer_least(q, lead);
+    ns = amount_at(lead, hf_fair_first(q)->user->link.hash);
+    if (ns == 0)
+        return hf_fair_first(q);
+    ns += (uint64_t)VISIT_NS * lead->users.n;
+    for (struct holder *h = hf_table_first(&lead->users), *next; h != NULL; h = next) {
+        next = hf_table_next(&lead->users, &h->link);
+        hf_tally_add(lead, h->user, -(int64_t)(h->amount < ns ? h->amount : ns));
+    }
+    return hf_fair_first(q);
+}
+
+void hf_fair_charge(struct hf_fair_queue *q, uint64_t user, uint64_t ns)
+{
+    if (q->users.n != 0)
+        hf_tally_add(&q->lead_ns, user, (int64_t)ns);
+    else if (q->lead_ns.total != 0)
+        hf_tally_clear(&q->lead_ns);
+}
+
 void hf_fair_free(struct hf_fair_queue *q)
 {
+    hf_tally_clear(&q->lead_ns);
     HF_ASSERT(q->users.n == 0);
     hf_table_free(&q->users);
 }

@@ -28,6 +28,7 @@ void hf_tally_clear(struct hf_tally *t);
 struct hf_fair_queue {
     struct hf_table users;
     struct hf_list turns;
+    struct hf_tally lead_ns; /* by how much time each user is ahead of the others */
 };
 
 /* A member of an item. It is zeroed while the item is in no queue. */
@@ -50,6 +51,11 @@ struct hf_fair_node *hf_fair_next_user(const struct hf_fair_node *node); /* the 
 void hf_fair_end_turn(struct hf_fair_queue *q, uint64_t user);
 /* Moves the first of the users that hold the least to the front. */
 void hf_fair_prefer_least(struct hf_fair_queue *q, const struct hf_tally *held);
+/* Turns by time, for items of different sizes. hf_fair_choose returns the first item of the user that has had the least
+ * time, or NULL. hf_fair_charge reports the time of an item that has left the queue. An idle user saves no credit, and
+ * an empty queue forgets all charges. The users must be limited in number, because a new one goes first. */
+struct hf_fair_node *hf_fair_choose(struct hf_fair_queue *q);
+void hf_fair_charge(struct hf_fair_queue *q, uint64_t user, uint64_t ns);
 /* The queue must be empty. */
 void hf_fair_free(struct hf_fair_queue *q);
 
