@@ -1,6 +1,7 @@
 /* conn.c: one HTTP connection. It serves one request at a time, and only after the previous response is sent. */
 #include "hrana/internal.h"
 
+#include "acl/tenants.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/util.h"
@@ -14,6 +15,8 @@
 #define LINGER_MS    10000u
 #define CHUNKS_BYTES (64u << 10) /* the first reservation for a body of unknown length */
 #define PART_BYTES   (1u << 20)  /* of a response, for each loop turn */
+
+#define UNPROVEN_ACCOUNTS 64u
 
 static struct hf_env *env_of(const struct hf_hrana_conn *c)
 {
@@ -116,9 +119,8 @@ static void on_close(struct hf_stream *s, int rc)
     leave(c);
     hf_account_close(&c->account);
     c->stream = NULL;
-    if (c->is_job_waiting) /* its results count for nobody now, so they must not wait for their turn */
-        hf_fair_remove(&c->front->jobs, &c->in_jobs);
-    if (!c->has_job || c->is_job_waiting)
+    /* Its results count for nobody now, so they must not wait for their turn. */
+    if (!c->has_job || hf_worker_cancel(&c->front->worker, &c->job))
         free_conn(c);
 }
 
@@ -245,9 +247,6 @@ static void on_task(struct hf_task *task)
 
 /* ---- jobs -------------------------------------------------------------------------------------------- */
 
-/* One runs and one is ready. The others wait in a queue in which users take turns. */
-#define WORKER_JOBS_MAX 2u
-
 static void run_job(struct hf_job *job)
 {
     struct hf_hrana_conn *c = job->data;
@@ -255,27 +254,14 @@ static void run_job(struct hf_job *job)
     c->work(c->call);
 }
 
-/* After the login, all users of a tenant count as one. */
-static uint64_t user_of(const struct hf_hrana_conn *c)
+/* A body can be parsed before its credentials are checked. Anyone can invent those, so they share a few accounts. */
+static uint64_t account_of(const struct hf_hrana_conn *c)
 {
     const struct hf_hrana_session *s = c->taken != NULL ? c->taken : c->own;
-    uint64_t realm =
-        s != NULL && hf_hrana_session_has_identity(s, hf_buf_slice(&c->identity)) ? hf_net_session_realm(s->net) : 0;
 
-    return hf_hash64(c->identity.data, realm != 0 ? 0 : c->identity.len, realm);
-}
-
-static void submit_next(struct hf_hrana *h)
-{
-    struct hf_hrana_conn *c = HF_FAIR_ITEM(struct hf_hrana_conn, hf_fair_first(&h->jobs), in_jobs);
-
-    if (c == NULL || h->job_count == WORKER_JOBS_MAX)
-        return;
-    hf_fair_remove(&h->jobs, &c->in_jobs);
-    hf_fair_end_turn(&h->jobs, c->job_user);
-    c->is_job_waiting = false;
-    h->job_count++;
-    hf_worker_submit(env_of(c), &h->worker, &c->job);
+    if (s != NULL && hf_hrana_session_has_identity(s, hf_buf_slice(&c->identity)))
+        return hf_tenants_account(hf_net_session_login(s->net)->user);
+    return 1 + hf_hash64(c->identity.data, c->identity.len, 0) % UNPROVEN_ACCOUNTS;
 }
 
 static void on_job_done(struct hf_job *job)
@@ -283,8 +269,6 @@ static void on_job_done(struct hf_job *job)
     struct hf_hrana_conn *c = job->data;
 
     c->has_job = false;
-    c->front->job_count--;
-    submit_next(c->front);
     if (c->stream == NULL) {
         free_conn(c);
     } else if (c->state != HF_HRANA_CLOSED) {
@@ -296,12 +280,11 @@ static void on_job_done(struct hf_job *job)
 void hf_hrana_conn_work(struct hf_hrana_conn *c, void (*work)(struct hf_hrana_call *call), hf_hrana_stage *then)
 {
     c->then = then;
-    c->has_job = c->is_job_waiting = true;
+    c->has_job = true;
     c->work = work;
     c->job = (struct hf_job){.data = c, .run = run_job, .done = on_job_done, .payer = c->account.holder.payer};
-    c->job_user = user_of(c);
-    hf_fair_append(&c->front->jobs, c->job_user, &c->in_jobs);
-    submit_next(c->front);
+    c->job.account = account_of(c);
+    hf_worker_submit(env_of(c), &c->front->worker, &c->job);
 }
 
 /* ---- output ------------------------------------------------------------------------------------------ */

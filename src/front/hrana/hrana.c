@@ -34,7 +34,6 @@ static void on_end(struct hf_task *task)
     hf_worker_close(&h->worker);
     h->config.env->timer_stop(h->config.env, &h->tick);
     hf_table_free(&h->parked);
-    hf_fair_free(&h->jobs);
     hf_free(h);
     done(data);
 }

@@ -12,7 +12,6 @@
 #define HF_HRANA_INTERNAL_H
 
 #include "base/list.h"
-#include "base/shares.h"
 #include "base/table.h"
 #include "base/worker.h"
 #include "command/client.h"
@@ -28,9 +27,7 @@ struct hf_hrana {
     uint32_t conn_count;
     struct hf_table parked;
     struct hf_worker worker;
-    uint32_t job_count;        /* that the worker has */
-    struct hf_fair_queue jobs; /* the connections that wait for it, by their identity */
-    uint64_t token;            /* the greatest log index that a response has reflected */
+    uint64_t token; /* the greatest log index that a response has reflected */
     struct hf_counter *requests, *refused;
     struct hf_timer tick;
     struct hf_task end;
@@ -93,12 +90,9 @@ struct hf_hrana_conn {
     struct hf_slice words[4];
     uint32_t word_count;
     bool is_sent, has_job;
-    bool is_job_waiting;     /* in `jobs` */
     enum hf_outcome outcome; /* of the command, with its reply */
     struct hf_buf scratch;
     struct hf_job job;
-    struct hf_fair_node in_jobs;
-    uint64_t job_user; /* whose turn it takes */
     void (*work)(struct hf_hrana_call *call);
 };
 

@@ -58,6 +58,7 @@ void hf_net_session_set_level(struct hf_net_session *s, enum hf_read_level level
 uint64_t hf_net_session_token(const struct hf_net_session *s);
 const struct hf_client *hf_net_session_client(const struct hf_net_session *s);
 const struct hf_login *hf_net_session_login(const struct hf_net_session *s);
+uint32_t hf_net_session_payer(const struct hf_net_session *s); /* base/payer.h */
 /* The realm to which its login has bound it; 0 = the root. */
 uint64_t hf_net_session_realm(const struct hf_net_session *s);
 bool hf_net_session_needs_login(const struct hf_net_session *s);

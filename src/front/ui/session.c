@@ -1,7 +1,7 @@
 /* session.c: passes the commands of a login to its connection, and has their replies converted to JSON.
  *
- * A reply belongs to the oldest unanswered command, which then becomes a job of the worker. Jobs complete in order, so
- * the last job of a run finds all its replies written, and the job that ends the session comes after all others. A
+ * A reply belongs to the oldest unanswered command, which then becomes a job of the worker. Its jobs complete in order,
+ * so the last job of a run finds all its replies written, and the job that ends the session comes after all others. A
  * reply counts as unread until it is converted, which applies the connection's back-pressure and output limits.
  *
  * Each run begins with a hidden HF.TENANT USE, which is sent only if the connection is in another tenant. Whatever its
@@ -11,6 +11,7 @@
 #include "acl/tenants.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "client/client.h"
 #include "command/client.h"
 #include "command/command.h"
 #include "ui/json.h"
@@ -38,7 +39,9 @@ struct hf_ui_command {
 
 struct hf_ui_session {
     struct hf_env *env;
-    struct hf_executor *worker;
+    struct hf_worker *worker;
+    uint64_t account; /* changes only while n_jobs is 0, which keeps the jobs in order */
+    uint32_t n_jobs;
     struct hf_net_session *conn; /* NULL: closed */
     void *data;
     void (*ended)(struct hf_ui_session *s);
@@ -150,6 +153,7 @@ static void on_converted(struct hf_job *job)
     struct hf_ui_command *c = job->data;
     struct hf_ui_session *s = c->session;
 
+    s->n_jobs--;
     if (s->conn != NULL)
         hf_net_session_consumed(s->conn, c->reply_bytes, c->is_last ? 0 : c->json_bytes);
     if (c->is_last) {
@@ -157,6 +161,14 @@ static void on_converted(struct hf_job *job)
         hf_ui_run_free(c->run);
     }
     hf_free(c);
+}
+
+void hf_ui_session_charge(struct hf_ui_session *s, struct hf_job *job)
+{
+    if (s->conn != NULL && s->n_jobs == 0)
+        s->account = hf_tenants_account(hf_net_session_login(s->conn)->user);
+    job->account = s->account;
+    job->payer = s->conn != NULL ? hf_net_session_payer(s->conn) : HF_PAYER_NOBODY;
 }
 
 /* Gives the worker the oldest commands, as far as they have a reply or an error. */
@@ -168,7 +180,9 @@ static void convert_answered(struct hf_ui_session *s)
         s->unanswered = c->next;
         c->session = s;
         c->job = (struct hf_job){.data = c, .run = convert, .done = on_converted};
-        s->env->executor_submit(s->env, s->worker, &c->job);
+        hf_ui_session_charge(s, &c->job);
+        s->n_jobs++;
+        hf_worker_submit(s->env, s->worker, &c->job);
     }
 }
 
@@ -267,14 +281,14 @@ static void on_close(void *data)
         if (c->error == NULL)
             c->error = lost;
     convert_answered(s);
-    s->end = (struct hf_job){.data = s, .run = do_nothing, .done = on_ended};
-    s->env->executor_submit(s->env, s->worker, &s->end);
+    s->end = (struct hf_job){.data = s, .run = do_nothing, .done = on_ended, .account = s->account};
+    hf_worker_submit(s->env, s->worker, &s->end);
 }
 
 static const struct hf_net_session_events events = {
     .on_reply = on_reply, .on_ready = send_commands, .on_close = on_close};
 
-struct hf_ui_session *hf_ui_session_open(struct hf_env *env, struct hf_executor *worker, struct hf_net *net,
+struct hf_ui_session *hf_ui_session_open(struct hf_env *env, struct hf_worker *worker, struct hf_net *net,
                                          const struct hf_net_session_config *config,
                                          void (*ended)(struct hf_ui_session *s), void *data)
 {

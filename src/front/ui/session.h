@@ -3,7 +3,7 @@
 #ifndef HF_UI_SESSION_H
 #define HF_UI_SESSION_H
 
-#include "base/env.h"
+#include "base/worker.h"
 #include "http/admin.h"
 #include "redis/session.h"
 #include "ui/json.h"
@@ -26,11 +26,13 @@ struct hf_ui_run {
 
 /* `worker` converts the replies. `ended` is the last callback, and never comes from inside a call. Returns NULL if the
  * node accepts no more clients. */
-struct hf_ui_session *hf_ui_session_open(struct hf_env *env, struct hf_executor *worker, struct hf_net *net,
+struct hf_ui_session *hf_ui_session_open(struct hf_env *env, struct hf_worker *worker, struct hf_net *net,
                                          const struct hf_net_session_config *config,
                                          void (*ended)(struct hf_ui_session *s), void *data);
 void *hf_ui_session_data(const struct hf_ui_session *s);
 bool hf_ui_session_is_open(const struct hf_ui_session *s);
+/* Sets the account and the payer of a job for this session. */
+void hf_ui_session_charge(struct hf_ui_session *s, struct hf_job *job);
 /* Unanswered commands get the error UNKNOWN, and their runs complete before `ended`. Idempotent. */
 void hf_ui_session_close(struct hf_ui_session *s);
 /* The session must be open. It takes over the run and frees it after `done`. */

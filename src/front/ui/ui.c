@@ -65,7 +65,7 @@ struct hf_ui {
     struct hf_ui_unread *unread;
     const char *address;
     uint64_t (*random)(void);
-    struct hf_executor *worker;
+    struct hf_worker worker;
     struct hf_admin_site site;
     struct hf_ui_guard guard;
     struct hf_timer timer;
@@ -264,7 +264,7 @@ static void connect_login(struct hf_ui *ui, struct hf_admin_request *r, const st
     struct login *l = hf_calloc(1, sizeof *l);
     struct hf_ui_run *run;
 
-    l->session = hf_ui_session_open(ui->env, ui->worker, ui->net, &config, on_session_ended, l);
+    l->session = hf_ui_session_open(ui->env, &ui->worker, ui->net, &config, on_session_ended, l);
     if (l->session == NULL) {
         answer_error(r, 503, "ERR max number of clients reached");
         hf_free(l);
@@ -416,7 +416,8 @@ static void run_commands(struct hf_ui *ui, struct hf_admin_request *r)
                           .job = {.data = p, .run = parse_commands, .done = on_parsed},
                           .run = hf_ui_run_new(r, on_ran)};
     hf_buf_printf(&p->run->replies, "{\"replies\":[");
-    ui->env->executor_submit(ui->env, ui->worker, &p->job);
+    hf_ui_session_charge(l->session, &p->job);
+    hf_worker_submit(ui->env, &ui->worker, &p->job);
 }
 
 static void log_out(struct hf_ui *ui, struct hf_admin_request *r)
@@ -540,8 +541,10 @@ void hf_ui_set_rules(struct hf_ui *ui, const struct hf_ui_rules *rules)
 int hf_ui_open(const struct hf_ui_config *config, struct hf_ui **out)
 {
     struct hf_ui *ui = hf_calloc(1, sizeof *ui);
-    int rc = config->env->executor_open(config->env, "hf-ui", &ui->worker);
+    int rc;
 
+    ui->worker.name = "hf-ui";
+    rc = hf_worker_open(config->env, &ui->worker);
     if (rc < 0) {
         hf_free(ui);
         return rc;
@@ -580,7 +583,7 @@ void hf_ui_stop(struct hf_ui *ui)
     serve_posts(ui);
     end_logins(ui);
     ui->env->timer_stop(ui->env, &ui->timer);
-    ui->env->executor_close(ui->env, ui->worker); /* completes the runs and frees the logins */
+    hf_worker_close(&ui->worker); /* completes the runs and frees the logins */
 }
 
 void hf_ui_close(struct hf_ui *ui)
