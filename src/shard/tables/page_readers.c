@@ -267,6 +267,7 @@ static void on_thread_done(struct hf_job *job)
     struct hf_page_readers *r = c->r;
 
     t->client = NULL;
+    hf_fair_charge(&t->pool->queue, hf_tables_user_of(c->req), t->duration_ns);
     hf_dispatch_meter_sql(c->req, t->duration_ns, 0);
     finish_job(c);
     start_jobs(r, t->pool);
@@ -295,7 +296,7 @@ static void start_jobs(struct hf_page_readers *r, struct page_pool *pool)
 {
     for (struct page_thread *t; pool->queue.users.n != 0 && (t = find_idle(r, pool)) != NULL;) {
         t->pool = pool;
-        t->client = queued_client(hf_fair_first(&pool->queue));
+        t->client = queued_client(hf_fair_choose(&pool->queue));
         t->job = (struct hf_job){.data = t, .run = run_on_thread, .done = on_thread_done};
         hf_fair_remove(&pool->queue, &t->client->in_queue);
         hf_fair_end_turn(&pool->queue, hf_tables_user_of(t->client->req));

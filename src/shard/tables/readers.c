@@ -750,6 +750,8 @@ static void finish_job(struct reader *reader)
     return_unserved(reader);
     for (struct hf_query *q = reader->queries; q < reader->queries + work->n;)
         q = finish_line(reader, q);
+    if (reader->tier != TIER_SHORT) /* a SHORT job serves many users */
+        hf_fair_charge(&r->queues[reader->tier], work->queries[0].user, work->queries[0].duration_ns);
     if (reader->transaction == NULL)
         put_back(r, work->engine, reader->database);
     else if (stays_open)
@@ -950,6 +952,7 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
     work->has_rebuild_level = hf_state_level(r->config.state) >= HF_LEVEL_REBUILDS;
     reader->tier = tier;
     reader->transaction = NULL;
+    (void)hf_fair_choose(&r->queues[tier]);
     if (budget_ns == 0)
         hf_fair_prefer_least(&r->queues[tier], &r->unbounded);
     fill_job(reader, &r->queues[tier]);
