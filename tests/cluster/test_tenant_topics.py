@@ -2,7 +2,10 @@
 """Topics, groups and transactions of tenants. tests/clients/test_tenant_kafka.py has Kafka's real clients.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_tenant_topics.py [part of a test's name ...]"""
 import functools
+import gzip
 import os
+import select
+import struct
 import tempfile
 
 import restores
@@ -10,10 +13,11 @@ import tenants
 from archives import Directory, start_archive
 from certificates import context as tls_context, settings as tls_settings
 from fetch_sessions import Session
-from harness import SUITE, Cluster, at, free_ports, need_crash_points, run_tests, tool, wait_for
+from harness import PATIENCE, SUITE, Cluster, at, free_ports, need_crash_points, run_tests, tool, wait_for
 from kafka_clients import (ALTER, AUTHENTICATE, BROKER, COMMIT, DESCRIBE, END_TXN, HANDSHAKE, HEARTBEAT, JOIN,
                            MECHANISMS, SYNC, TOPIC, Login, Producer, ask, create, new, receive_fetch, send_fetch)
-from kafka_wire import FIND_COORDINATOR, INIT_PRODUCER_ID, LAYOUTS, METADATA, Kafka, batch, batch_at, fields_of
+from kafka_wire import (FIND_COORDINATOR, INIT_PRODUCER_ID, LAYOUTS, METADATA, PRODUCE, Kafka, batch, batch_at, crc32c,
+                        fields_of, zigzag)
 from node_files import check as check_nodes, overwrite
 from replies import as_map, error_of
 from shards import Sharded
@@ -23,6 +27,7 @@ from tiers import QUICK, check, files_of, objects_in, status, value
 LEAVE, LIST_GROUPS, LOG_DIRS, LIST_TRANSACTIONS, CONSUMER_HEARTBEAT = 13, 16, 35, 66, 68
 NO_TOPIC, NOT_LEADER, NOT_COORDINATOR, UNKNOWN_MEMBER, CLUSTER_DENIED, POLICY = 3, 6, 16, 25, 31, 44
 INVALID_TXN_STATE, INVALID_MAPPING, STORAGE_ERROR, LOGIN_FAILED, UNKNOWN_ID = 48, 49, 56, 58, 100
+INVALID_RECORD = 87
 SEGMENT_FILE_BYTES = 4096
 STEP = 10 ** 12  # HF_OFFSET_STEP
 LOWER, UPPER = range(8192), range(8192, 16384)
@@ -86,6 +91,44 @@ def fill(conn, n, *settings):
     """With blocks of 4,000 bytes, a segment has 8 records."""
     conn.call("HF.TOPIC", "CREATE", "t", "SET", "segment.bytes", 16000, *settings)
     assert [produce(conn, value(offset)) for offset in range(n)] == list(range(n))
+
+
+def gzipped(record, count=1):
+    """A batch of one record, whose header states `count`."""
+    body = b"\0\0\0\1" + zigzag(len(record)) + record + b"\0"
+    data = struct.pack(">hiqqqhii", 1, count - 1, 1, 1, -1, -1, -1, count) + gzip.compress(zigzag(len(body)) + body)
+    return struct.pack(">qiibI", 0, len(data) + 9, -1, 2, crc32c(data)) + data
+
+
+def test_compressed_batches_of_tenants_take_turns():
+    """The quiet tenant's batch is malformed, so its response follows the check without a wait for the disk."""
+    node, n = three_nodes().leader(), 24
+    for name in "busy", "quiet":
+        new_tenant(node, name).call("HF.TOPIC", "CREATE", "t", "PARTITIONS", n)
+    large, small, quiet = gzipped(bytes(16 << 20)), gzipped(b"x", count=2), kafka(node, "quiet")
+    for offset, n_producers in enumerate((n, 1)):
+        producers = [kafka(node, "busy") for _ in range(n_producers)]
+        for i, k in enumerate(producers):
+            batches = [(partition, large) for partition in range(i, n, n_producers)]
+            k.send(PRODUCE, 7, "shi[s[iy]]", (None, -1, 30000, [("t", batches)]))
+        assert all(quiet.produce("t", 0, small)[0] == INVALID_RECORD for _ in range(3))
+        assert len(select.select([k.sock for k in producers], [], [], 0)[0]) < n_producers / 2
+        assert [r[1:3] for k in producers for r in k.receive("[s[ihqqq]]i")[0][0][1]] == [(0, offset)] * n
+
+
+def test_consumers_that_leave_drop_their_waiting_fetches():
+    node, n = three_nodes().leader(), 24
+    conn = new_tenant(node, "leaving")
+    conn.call("HF.TOPIC", "CREATE", "t")
+    assert kafka(node, "leaving").produce("t", 0, gzipped(bytes(16 << 20))) == (0, 0)
+    consumers = [tenants.login(node, "leaving") for _ in range(n)]
+    before = node.counter("topic_fetched_records_total")
+    for each in consumers:
+        each.send("HF.FETCH", "t", 0, 0)
+    assert select.select([each.sock for each in consumers], [], [], PATIENCE)[0]
+    assert node.call("CLIENT", "KILL", "USER", "leaving") > n
+    assert len(values(tenants.login(node, "leaving"))) == 1
+    assert node.counter("topic_fetched_records_total") - before < n / 2
 
 
 def test_equal_names_are_separate():

@@ -67,7 +67,7 @@ struct hf_clients_config {
     struct hf_io *io;                     /* borrowed; the I/O threads, or NULL */
     /* Set by a front with a login by challenge. Other fronts call it with the words of an ACL SETUSER that has
      * succeeded. Unless it returns NULL, they hold the reply until the new passwords work for such a login. */
-    struct hf_verifiers_wait *(*make_verifiers)(void *data, const struct hf_args *args);
+    struct hf_verifiers_wait *(*make_verifiers)(void *data, uint64_t account, const struct hf_args *args);
     void *verifiers_data;
 };
 

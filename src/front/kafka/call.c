@@ -2,6 +2,7 @@
  * without a result. */
 #include "kafka/internal.h"
 
+#include "acl/tenants.h"
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -464,7 +465,8 @@ void hf_kafka_work(struct hf_kafka_call *call, hf_kafka_step *work, hf_kafka_ste
 
     f->work = work;
     f->next_step = next;
-    f->job = (struct hf_job){.data = f, .run = run_work, .done = on_worked};
+    f->job = (struct hf_job){.data = f, .run = run_work, .done = on_worked, .payer = f->conn->account.holder.payer};
+    f->job.account = hf_tenants_account(call->session->login.user);
     f->state = HF_KAFKA_WORKING;
     hf_broker_work(call->session->broker, &f->job);
 }
@@ -663,6 +665,8 @@ void hf_kafka_call_abandon(struct hf_kafka_flight *f)
         stop_waiting(f);
         f->state = HF_KAFKA_ANSWERED;
     }
+    if (f->state == HF_KAFKA_WORKING && hf_broker_cancel(f->call.session->broker, &f->job))
+        f->state = HF_KAFKA_ANSWERED;
     f->conn = NULL;
     if (f->state == HF_KAFKA_SUBMITTED && f->call.on_abandon != NULL)
         f->call.on_abandon(&f->call);

@@ -12,6 +12,7 @@
 
 #define LOOP_BYTES_MAX          (256u << 10) /* a larger request is checked on the worker */
 #define REQUEST_PLAIN_BYTES_MAX (1u << 30)   /* all batches of a request, after decompression */
+#define JOB_PLAIN_BYTES         (16u << 20)  /* a job of the worker ends with the batch that reaches this */
 #define RECORD_ERRORS_MAX       20000u       /* in a response */
 /* More requests than an idempotent producer sends before it reads a response. */
 #define IN_FLIGHT_MAX 32u
@@ -24,7 +25,7 @@
 struct batch {
     int32_t partition;
     struct hf_slice bytes;
-    bool has_keyless, has_producer;
+    bool is_checked, has_keyless, has_producer;
 };
 HF_KAFKA_SCHEMA(batch_schema, struct batch,
                 HF_KAFKA_FIELD(struct batch, partition, HF_V_ALL),
@@ -43,7 +44,8 @@ struct request {
     int16_t acks;
     int32_t timeout_ms;
     HF_KAFKA_ARRAY_OF(struct topic) topics;
-    bool may_transact;
+    bool may_transact, has_unchecked;
+    uint64_t plain_bytes; /* of the checked batches */
 };
 HF_KAFKA_SCHEMA(request_schema, struct request,
                 HF_KAFKA_FIELD(struct request, transactional_id, HF_V_FROM(3), .nullable = HF_V_ALL),
@@ -476,18 +478,31 @@ static size_t check_batch(const struct request *request, struct result *r, struc
 /* Any thread. */
 static void check_batches(struct hf_kafka_call *call)
 {
+    struct request *request = call->request;
     struct response *response = call->response;
     struct hf_buf scratch = {0};
-    uint64_t plain_bytes = 0;
+    uint64_t end = request->plain_bytes + JOB_PLAIN_BYTES;
 
     EACH_OPEN (response, t, r) {
+        request->has_unchecked = request->plain_bytes >= end;
+        if (r->batch->is_checked || request->has_unchecked)
+            continue;
+        r->batch->is_checked = true;
         scratch.len = 0;
-        if (plain_bytes < REQUEST_PLAIN_BYTES_MAX)
-            plain_bytes += check_batch(call->request, r, &scratch);
+        if (request->plain_bytes < REQUEST_PLAIN_BYTES_MAX)
+            request->plain_bytes += check_batch(request, r, &scratch);
         else
             refuse(r, HF_KAFKA_MESSAGE_TOO_LARGE, "The request exceeds 1 GiB after decompression.");
     }
     hf_buf_free(&scratch);
+}
+
+static void on_checked(struct hf_kafka_call *call)
+{
+    if (((const struct request *)call->request)->has_unchecked)
+        hf_kafka_work(call, check_batches, on_checked);
+    else
+        submit(call);
 }
 
 static bool needs_worker(const struct hf_kafka_call *call)
@@ -520,11 +535,11 @@ static void check_and_submit(struct hf_kafka_call *call)
     begin_response(call);
     check_rights(call);
     if (needs_worker(call)) {
-        hf_kafka_work(call, check_batches, submit);
+        hf_kafka_work(call, check_batches, on_checked);
         return;
     }
     check_batches(call);
-    submit(call);
+    on_checked(call);
 }
 
 static bool seems_allowed(struct hf_kafka_call *call, const struct request *request)

@@ -1,9 +1,11 @@
 /* scram_maker.c: see scram_maker.h. For each new tenant and successful ACL SETUSER, it reads the user's salt, computes
  * the verifiers on the broker's worker, and adds them. It does so for one command at a time, so that thousands of new
- * users do not hold up the checks of record batches. */
+ * users do not hold up the checks of record batches. The accounts of the commands take turns. */
 #include "kafka/scram_maker.h"
 
 #include "base/mem.h"
+#include "base/payer.h"
+#include "base/shares.h"
 #include "base/util.h"
 #include "command/status.h"
 #include "kafka/scram.h"
@@ -14,7 +16,7 @@
 
 struct order {
     struct hf_verifiers_wait wait;
-    struct order *next;
+    struct hf_fair_node in_queue;
     struct hf_scram_maker *maker;  /* NULL after it has closed */
     struct hf_buf user, passwords; /* the latter encoded by hf_buf_put_slice */
     struct hf_buf value;           /* the salt and the new verifiers */
@@ -27,7 +29,8 @@ struct order {
 struct hf_scram_maker {
     const struct hf_kafka_session *common;
     struct hf_route *route;
-    struct order *first, *last;
+    struct order *current; /* the route or the worker has it */
+    struct hf_fair_queue queue;
 };
 
 static void free_order(struct order *o)
@@ -48,15 +51,12 @@ static void report(struct order *o, bool is_stored)
 
 /* ---- the steps of an order ------------------------------------------------------------------------ */
 
-static void begin(struct order *o);
+static void begin_next(struct hf_scram_maker *maker);
 
 static void finish(struct order *o, bool is_stored)
 {
-    struct hf_scram_maker *maker = o->maker;
-
-    maker->first = o->next;
-    if (maker->first != NULL)
-        begin(maker->first);
+    hf_fair_end_turn(&o->maker->queue, o->job.account);
+    begin_next(o->maker);
     report(o, is_stored);
     free_order(o);
 }
@@ -124,12 +124,24 @@ static void on_salt(struct hf_dispatch_req *req)
     (void)hf_read_u8(&in);
     hf_scram_salt(hf_read_slice(&in), common->node->status(common->node->data)->cluster_id, o->words[1], salt);
     hf_buf_put(&o->value, salt, sizeof salt);
-    o->job = (struct hf_job){.data = o, .run = compute, .done = on_computed};
     hf_broker_work(common->broker, &o->job);
 }
 
-static void begin(struct order *o)
+static struct order *take_next(struct hf_scram_maker *maker)
 {
+    struct order *o = HF_FAIR_ITEM(struct order, hf_fair_first(&maker->queue), in_queue);
+
+    if (o != NULL)
+        hf_fair_remove(&maker->queue, &o->in_queue);
+    return o;
+}
+
+static void begin_next(struct hf_scram_maker *maker)
+{
+    struct order *o = maker->current = take_next(maker);
+
+    if (o == NULL)
+        return;
     o->words[1] = hf_buf_slice(&o->user);
     submit(o, HF_COMMAND_VERIFIERS, 2, on_salt);
 }
@@ -151,7 +163,7 @@ static void list_passwords(const struct hf_args *args, struct hf_buf *out)
     }
 }
 
-static struct hf_verifiers_wait *make_verifiers(void *data, const struct hf_args *args)
+static struct hf_verifiers_wait *make_verifiers(void *data, uint64_t account, const struct hf_args *args)
 {
     struct hf_scram_maker *maker = data;
     struct hf_buf passwords = {0};
@@ -163,10 +175,10 @@ static struct hf_verifiers_wait *make_verifiers(void *data, const struct hf_args
     o = hf_malloc(sizeof *o);
     *o = (struct order){.maker = maker, .passwords = passwords};
     hf_buf_put(&o->user, args->at[2].ptr, args->at[2].len);
-    *(maker->first != NULL ? &maker->last->next : &maker->first) = o;
-    maker->last = o;
-    if (maker->first == o)
-        begin(o);
+    o->job = (struct hf_job){.data = o, .run = compute, .done = on_computed, .payer = hf_payer, .account = account};
+    hf_fair_append(&maker->queue, account, &o->in_queue);
+    if (maker->current == NULL)
+        begin_next(maker);
     return &o->wait;
 }
 
@@ -191,13 +203,13 @@ static void release(struct hf_dispatch_req *req)
 void hf_scram_maker_close(struct hf_scram_maker *maker)
 {
     maker->common->clients->config.make_verifiers = NULL;
-    for (struct order *o = maker->first, *next; o != NULL; o = next) {
-        next = o->next;
+    for (struct order *o = maker->current; o != NULL; o = take_next(maker)) {
         o->maker = NULL;
         report(o, false);
-        if (o != maker->first) /* the route or the worker has the first */
+        if (o != maker->current)
             free_order(o);
     }
+    hf_fair_free(&maker->queue);
     hf_route_close(maker->route, release);
     hf_free(maker);
 }

@@ -8,6 +8,7 @@
  * A write leaves through hf_net_request_copy and hf_net_request_submit, and its reply returns to on_answer. */
 #include "redis/internal.h"
 
+#include "acl/tenants.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/util.h"
@@ -246,7 +247,8 @@ static void await_verifiers(struct hf_net_request *request, const struct hf_args
     const struct hf_clients_config *config = &request->conn->net->clients->config;
 
     if (config->make_verifiers != NULL && may_have_set_password(&request->req))
-        request->verifiers = config->make_verifiers(config->verifiers_data, args);
+        request->verifiers =
+            config->make_verifiers(config->verifiers_data, hf_tenants_account(request->conn->login.user), args);
     if (request->verifiers != NULL)
         *request->verifiers = (struct hf_verifiers_wait){on_verifiers, request};
 }

@@ -55,3 +55,8 @@ void hf_broker_work(struct hf_broker *b, struct hf_job *job)
     HF_ASSERT(!b->is_stopped);
     hf_worker_submit(b->parts.env, &b->worker, job);
 }
+
+bool hf_broker_cancel(struct hf_broker *b, struct hf_job *job)
+{
+    return hf_worker_cancel(&b->worker, job);
+}

@@ -53,9 +53,10 @@ const struct hf_broker_parts *hf_broker_parts(const struct hf_broker *b);
 void hf_broker_on_role(void *data, uint64_t led_term);
 void hf_broker_on_setting(void *data, struct hf_slice name, struct hf_slice value);
 
-/* Runs a job that only computes, such as the check of a compressed batch, on the thread "hf-batches". Jobs finish in
- * order, at the latest in hf_broker_stop; none may be submitted after that. */
+/* Runs a job that only computes, such as the check of a compressed batch, on the thread "hf-batches". Accounts take
+ * turns (base/worker.h). Jobs finish at the latest in hf_broker_stop; none may be submitted after that. */
 void hf_broker_work(struct hf_broker *b, struct hf_job *job);
+HF_MUST_CHECK bool hf_broker_cancel(struct hf_broker *b, struct hf_job *job); /* as hf_worker_cancel */
 
 /* ---- the leader's duties ------------------------------------------------------------------------- */
 

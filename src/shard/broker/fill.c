@@ -33,6 +33,8 @@ struct job {
     struct hf_records_read read;
     struct hf_records_hold hold;
     struct hf_remote_wait wait;
+    struct hf_task on_close;
+    bool is_abandoned;
     uint64_t missing_segment; /* of the first block that is missing; 0 = none */
     bool is_second;           /* attempt */
     bool is_late, has_error;  /* some partition has stopped at such a block */
@@ -183,6 +185,8 @@ static void start_step(struct job *job)
     job->read = (struct hf_records_read){.data = job,
                                          .blocks = (const struct hf_block *)(const void *)job->blocks.data,
                                          .n = (uint32_t)(job->blocks.len / sizeof(struct hf_block)),
+                                         .payer = hf_lane_payer(job->req->lane),
+                                         .account = hf_hook_account(job->req),
                                          .work = work,
                                          .cb = on_read};
     hf_records_read_within(records_of(job), &job->read, job->wait);
@@ -221,6 +225,12 @@ static void on_read(struct hf_records_read *read)
     struct hf_broker *b = job->filler->broker;
 
     hf_buf_free(&read->bytes);
+    if (job->is_abandoned) {
+        job->filling.has_failed = true;
+        hf_reply_free(&job->filling.out);
+        hf_reply_array(&job->filling.out, 0);
+        job->is_late = false;
+    }
     for (uint32_t i = 0; i < read->n && job->missing_segment == 0; i++)
         if (read->errors[i] == HF_E_NOENT || read->errors[i] == HF_E_CORRUPT) /* a deletion first shortens the file */
             job->missing_segment = read->blocks[i].segment;
@@ -237,7 +247,9 @@ static void on_read(struct hf_records_read *read)
         return;
     }
     hf_records_release(records_of(job), &job->hold);
-    if (job->missing_segment != 0 && !b->is_stopped && hf_hook_repeat(req, job->missing_segment)) {
+    hf_hook_on_close(req, NULL);
+    if (job->missing_segment != 0 && !b->is_stopped && !job->is_abandoned &&
+        hf_hook_repeat(req, job->missing_segment)) {
         free_job(job);
         return;
     }
@@ -245,6 +257,15 @@ static void on_read(struct hf_records_read *read)
     if (b->is_stopped)
         set_stopping(req);
     hf_hook_finish(req);
+}
+
+/* The blocks count for nobody now, so they must not wait for their turn. */
+static void abandon(struct hf_task *task)
+{
+    struct job *job = task->data;
+
+    job->is_abandoned = true;
+    hf_records_cancel(records_of(job), &job->read);
 }
 
 static bool on_reply(struct hf_command_hook *hook, struct hf_dispatch_req *req)
@@ -270,6 +291,8 @@ static bool on_reply(struct hf_command_hook *hook, struct hf_dispatch_req *req)
         return false;
     }
     hf_records_hold(records_of(job), &job->hold);
+    job->on_close = (struct hf_task){.data = job, .cb = abandon};
+    hf_hook_on_close(req, &job->on_close);
     start_step(job);
     return true;
 }

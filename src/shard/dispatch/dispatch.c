@@ -629,6 +629,8 @@ void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req 
     lane->owner = NULL;
     lane->holder = NULL;
     lane->returned = NULL;
+    if (lane->on_close != NULL)
+        lane->on_close->cb(lane->on_close);
     while ((req = hf_dispatch_pop(&lane->waiting)) != NULL)
         hf_dispatch_finish(req, END_REJECTED);
     if (lane->n_in_flight > 0) /* HF.WAIT may have a day to wait */

@@ -274,6 +274,10 @@ struct hf_command_hook {
 };
 /* The hook is borrowed until hf_dispatcher_close. A command has at most one. */
 void hf_dispatcher_add_hook(struct hf_dispatcher *d, struct hf_command_hook *hook);
+uint64_t hf_hook_account(const struct hf_dispatch_req *req); /* hf_tenants_account of its user */
+/* Has the task's cb called from within hf_lane_close, if the lane is closed while the request is kept. The hook must
+ * remove the task with NULL before it returns the request. */
+void hf_hook_on_close(struct hf_dispatch_req *req, struct hf_task *task);
 /* Delivers req->reply. */
 void hf_hook_finish(struct hf_dispatch_req *req);
 /* In place of that: runs a read of topics again, because its reply refers to a segment that is missing. Returns false,

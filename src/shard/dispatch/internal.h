@@ -102,6 +102,7 @@ struct hf_lane {
     uint64_t forwarded_write_seq;    /* the last write that left this node */
     uint64_t refused_term;           /* of a refused command; that leader's lane refuses later ones too */
     struct hf_dispatch_req *blocked; /* a blocking command in flight; it is the only one */
+    struct hf_task *on_close;        /* of the hook that keeps it */
     bool is_full, is_closed;
     bool fails_fast;      /* outage.h */
     bool is_trusted;      /* see hf_lane_trust */

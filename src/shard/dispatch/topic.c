@@ -1,4 +1,5 @@
 /* topic.c: what the commands of HF_GROUP_TOPIC need from the dispatcher, apart from waiting (wait_topic.c). */
+#include "acl/tenants.h"
 #include "base/assert.h"
 #include "dispatch/internal.h"
 
@@ -25,6 +26,16 @@ bool hf_dispatch_call_hook(struct hf_dispatch_req *req)
 
     HF_ASSERT(!keeps || hook->may_keep);
     return keeps;
+}
+
+uint64_t hf_hook_account(const struct hf_dispatch_req *req)
+{
+    return hf_tenants_account(req->user);
+}
+
+void hf_hook_on_close(struct hf_dispatch_req *req, struct hf_task *task)
+{
+    req->lane->on_close = task;
 }
 
 void hf_hook_finish(struct hf_dispatch_req *req)

@@ -189,7 +189,7 @@ static struct cached *add_block(struct cache *c, struct load **load, const struc
 }
 
 /* Does nothing if *load is NULL, and clears it. */
-static void start_load(struct cache *c, struct load **load, const char *object)
+static void start_load(struct cache *c, struct load **load, uint64_t account, const char *object)
 {
     struct load *l = *load;
 
@@ -199,7 +199,7 @@ static void start_load(struct cache *c, struct load **load, const char *object)
     l->cache = c;
     l->began_ms = now_ms(c);
     snprintf(l->object, sizeof l->object, "%s", object);
-    l->transfer = (struct transfer){.job = {.data = l, .run = run_load, .done = on_load_done},
+    l->transfer = (struct transfer){.job = {.data = l, .run = run_load, .done = on_load_done, .account = account},
                                     .call.is_canceled = &c->tier->is_stopped};
     if (c->n_loads++ == 0)
         c->progress_ms = l->began_ms;
@@ -208,7 +208,8 @@ static void start_load(struct cache *c, struct load **load, const char *object)
 
 /* ---- readers ------------------------------------------------------------------------------------- */
 
-void tier_cache_get(struct cache *c, const char *object, const struct hf_block *blocks, uint32_t n, struct cached **out)
+void tier_cache_get(struct cache *c, uint64_t account, const char *object, const struct hf_block *blocks, uint32_t n,
+                    struct cached **out)
 {
     struct load *load = NULL;
 
@@ -220,7 +221,7 @@ void tier_cache_get(struct cache *c, const char *object, const struct hf_block *
             e = NULL;
         }
         if (e)
-            start_load(c, &load, object);
+            start_load(c, &load, account, object);
         else
             e = add_block(c, &load, &blocks[i]);
         if (i > 0)
@@ -229,12 +230,12 @@ void tier_cache_get(struct cache *c, const char *object, const struct hf_block *
         e->refs++;
         out[i] = e;
     }
-    start_load(c, &load, object);
+    start_load(c, &load, account, object);
 }
 
 /* The window is twice what was read in sequence, and is filled when half of it is used up. */
-void tier_cache_read_ahead(struct cache *c, const char *object, const struct cached *last, const struct hf_block *next,
-                           uint32_t n)
+void tier_cache_read_ahead(struct cache *c, uint64_t account, const char *object, const struct cached *last,
+                           const struct hf_block *next, uint32_t n)
 {
     uint64_t streak = last->streak + last->block.length, bytes = 0;
     uint64_t window = 2 * streak < AHEAD_BYTES_MIN ? AHEAD_BYTES_MIN : 2 * streak < RUN_BYTES ? 2 * streak : RUN_BYTES;
@@ -251,7 +252,7 @@ void tier_cache_read_ahead(struct cache *c, const char *object, const struct cac
         c->ahead_bytes += next[i].length;
         bytes += next[i].length;
     }
-    start_load(c, &load, object);
+    start_load(c, &load, account, object);
     if (n != 0 && (first = find(c, next)) != NULL)
         first->streak = streak;
 }

@@ -123,11 +123,11 @@ struct cached {
 /* on_loaded is called whenever entries have finished loading. */
 struct cache *tier_cache_open(struct hf_tier *t, struct pool *pool, void (*on_loaded)(void *data), void *data);
 /* Returns references to at most RUN_BLOCKS consecutive blocks of an object, and begins to load those that it lacks. */
-void tier_cache_get(struct cache *c, const char *object, const struct hf_block *blocks, uint32_t n,
+void tier_cache_get(struct cache *c, uint64_t account, const char *object, const struct hf_block *blocks, uint32_t n,
                     struct cached **out);
 /* May load some of the blocks that follow `last`, of which `next` has at most RUN_BLOCKS. */
-void tier_cache_read_ahead(struct cache *c, const char *object, const struct cached *last, const struct hf_block *next,
-                           uint32_t n);
+void tier_cache_read_ahead(struct cache *c, uint64_t account, const char *object, const struct cached *last,
+                           const struct hf_block *next, uint32_t n);
 /* Releases the references that are not NULL. */
 void tier_cache_release(struct cache *c, struct cached *const *entries, uint32_t n);
 /* While entries are loading: the time of the boot clock since which the tier has delivered nothing. */

@@ -102,7 +102,8 @@ static void deliver(struct run *run)
         }
     }
     tier_cache_release(r->cache, late, run->n);
-    run->copy = (struct transfer){.job = {.data = run, .run = copy_blocks, .done = on_copied}};
+    run->copy = (struct transfer){
+        .job = {.data = run, .run = copy_blocks, .done = on_copied, .account = run->reads[0]->account}};
     tier_submit(r->tier, &r->copiers, &run->copy);
 }
 
@@ -180,9 +181,9 @@ static void on_segment(void *data, bool is_valid)
     } else if (run->segment.place < HF_SEGMENT_UPLOADED) {
         end_run(run, run->segment.place);
     } else {
-        tier_cache_get(r->cache, run->segment.object, run->blocks, run->n, run->entries);
-        tier_cache_read_ahead(r->cache, run->segment.object, run->entries[run->n - 1], run->following,
-                              run->n_following);
+        tier_cache_get(r->cache, run->reads[0]->account, run->segment.object, run->blocks, run->n, run->entries);
+        tier_cache_read_ahead(r->cache, run->reads[0]->account, run->segment.object, run->entries[run->n - 1],
+                              run->following, run->n_following);
         if (is_loaded(run))
             deliver(run);
         else

@@ -92,7 +92,8 @@ static void start_work(struct reading *g)
     struct hf_records *r = g->records;
 
     note_first_error(g->request);
-    g->job = (struct hf_job){.data = g, .run = run_work, .done = finish};
+    g->job.run = run_work;
+    g->job.done = finish;
     if (g->request->work && !r->is_closing) {
         hf_worker_submit(r->env, &r->reader, &g->job);
         return;
@@ -153,6 +154,9 @@ static void begin_read(struct hf_records *r, struct hf_records_read *read, const
     read->err = 0;
     g->records = r;
     g->request = read;
+    g->job =
+        (struct hf_job){.data = g, .run = run_read, .done = on_read, .payer = read->payer, .account = read->account};
+    read->impl = g;
     if (r->is_closing) {
         g->next = r->late;
         r->late = g;
@@ -161,11 +165,10 @@ static void begin_read(struct hf_records *r, struct hf_records_read *read, const
     into = read->bytes.data;
     for (uint32_t i = 0; i < read->n; into += read->blocks[i++].length) {
         g->parts[i].unwritten = records_find_unwritten(r, &read->blocks[i]);
-        g->parts[i].remote =
-            (struct hf_remote_read){.block = &read->blocks[i], .into = into, .known = known, .wait = wait, .impl = g};
+        g->parts[i].remote = (struct hf_remote_read){
+            .block = &read->blocks[i], .into = into, .known = known, .wait = wait, .account = read->account, .impl = g};
     }
     g->may_ask_tier = r->remote.read && !read->is_local;
-    g->job = (struct hf_job){.data = g, .run = run_read, .done = on_read};
     hf_records_hold(r, &g->hold);
     hf_worker_submit(r->env, &r->reader, &g->job);
 }
@@ -183,6 +186,14 @@ void hf_records_read_remote(struct hf_records *r, struct hf_records_read *read, 
 void hf_records_read_within(struct hf_records *r, struct hf_records_read *read, struct hf_remote_wait wait)
 {
     begin_read(r, read, NULL, wait);
+}
+
+void hf_records_cancel(struct hf_records *r, struct hf_records_read *read)
+{
+    struct reading *g = read->impl;
+
+    if (hf_worker_cancel(&r->reader, &g->job))
+        g->job.done(&g->job); /* no block has an error yet, so on_read does not ask the tier */
 }
 
 void records_finish_reads(struct hf_records *r)

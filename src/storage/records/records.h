@@ -134,17 +134,22 @@ struct hf_records_read {
     void *data;
     const struct hf_block *blocks;
     uint32_t n;
-    bool is_local;                              /* never ask the tier */
+    bool is_local; /* never ask the tier */
+    uint32_t payer;
+    uint64_t account;                           /* both as in struct hf_job */
     void (*work)(struct hf_records_read *read); /* on a worker thread, after reading, also after an error; or NULL */
     void (*cb)(struct hf_records_read *read);
     /* Results. A block that cannot be read does not affect the others. */
     struct hf_buf bytes; /* block i begins at the sum of the earlier lengths; the caller frees it */
     int *errors;         /* for each block: 0, or as below; valid during work and cb */
     int err;             /* the first error: HF_E_NOENT, HF_E_CORRUPT, HF_E_IO, an error of the tier, HF_E_CANCELED */
+    void *impl;          /* private */
 };
 /* Call it in the loop turn in which the state delivered the references, or under a hold; otherwise the segment may have
- * been deleted meanwhile (HF_E_NOENT). A read cannot be canceled. cb is called at the latest from hf_state_close. */
+ * been deleted meanwhile (HF_E_NOENT). cb is called at the latest from hf_state_close. */
 void hf_records_read(struct hf_records *r, struct hf_records_read *read);
+/* If the read of a client is waiting for the thread, calls its cb at once, without `work` and without valid results. */
+void hf_records_cancel(struct hf_records *r, struct hf_records_read *read);
 
 /* Sets the function that is called when a read finds a block damaged or missing in the local files, unless its
  * segment is REMOTE. The segment may have been dropped meanwhile, so the callee must look it up. cb may be NULL. */

@@ -49,6 +49,7 @@ struct hf_remote_read {
     uint8_t *into;                  /* has room for the block */
     const struct hf_segment *known; /* see hf_records_read_remote; or NULL */
     struct hf_remote_wait wait;
+    uint64_t account; /* as in struct hf_job */
     /* Results. */
     enum hf_segment_place place; /* REMOTE also if there is no such segment */
     int err;                     /* for UPLOADED and REMOTE: 0 if `into` has the block and its hash is right */

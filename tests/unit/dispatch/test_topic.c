@@ -157,6 +157,31 @@ START_TEST(test_kept_read_holds_its_lane)
 }
 END_TEST
 
+static void give_back(struct hf_task *task)
+{
+    struct hf_command_hook *hook = task->data;
+
+    hf_hook_on_close(hook->data, NULL);
+    hf_hook_finish(hook->data);
+    hook->data = NULL;
+}
+
+START_TEST(test_a_hook_learns_that_the_lane_of_its_read_is_closed)
+{
+    struct hf_command_hook hook = {
+        .command = hf_command_find(hf_slice_str("hf.fetch")), .may_keep = true, .on_reply = keep};
+    struct hf_task task = {.data = &hook, .cb = give_back};
+    struct hf_lane *lane = lead();
+
+    hf_dispatcher_add_hook(d, &hook);
+    (void)submit(lane, "hf.fetch t 0 0");
+    settle();
+    hf_hook_on_close(hook.data, &task);
+    leave(lane);
+    ck_assert_ptr_null(hook.data);
+}
+END_TEST
+
 /* Neither forwarded, nor proposed in a later term of the same node. */
 START_TEST(test_decision_ends_with_its_term)
 {
@@ -188,6 +213,7 @@ TCase *topic_case(void)
     tcase_add_test(c, test_state_replies_after_the_timeout);
     tcase_add_test(c, test_waiting_read_leaves_a_bypassed_state);
     tcase_add_test(c, test_kept_read_holds_its_lane);
+    tcase_add_test(c, test_a_hook_learns_that_the_lane_of_its_read_is_closed);
     tcase_add_loop_test(c, test_decision_ends_with_its_term, 0, 2);
     return c;
 }

@@ -197,6 +197,28 @@ static void expect_read(const struct hf_block *blocks, uint32_t n, const char *e
     hf_buf_free(&text);
 }
 
+START_TEST(accounts_take_turns_and_a_waiting_read_can_be_canceled)
+{
+    struct hf_block blocks[] = {new_segment("a"), new_segment("b")};
+    struct hf_records_read reads[5];
+    struct hf_buf text = {0};
+
+    next_entry();
+    run();
+    for (unsigned i = 0; i < 5; i++) {
+        reads[i] = (struct hf_records_read){
+            .data = &text, .blocks = &blocks[i / 4], .n = 1, .account = 1 + i / 4, .work = describe, .cb = on_read};
+        hf_records_read(records, &reads[i]);
+    }
+    hf_records_cancel(records, &reads[2]);
+    ck_assert_uint_eq(text.len, 1);
+    run();
+    ck_assert_uint_eq(text.len, 9);
+    ck_assert_mem_eq(text.data, "\0a\0b\0a\0a\0", 9);
+    hf_buf_free(&text);
+}
+END_TEST
+
 START_TEST(the_table_lists_segments_and_blocks)
 {
     uint64_t a = hf_segment_create(store, 1), b = hf_segment_create(store, 1), c = hf_segment_create(store, 1);
@@ -519,6 +541,7 @@ int main(void)
     tcase_add_checked_fixture(c, set_up, tear_down);
     tcase_add_test(c, the_table_lists_segments_and_blocks);
     tcase_add_test(c, names_of_files);
+    tcase_add_test(c, accounts_take_turns_and_a_waiting_read_can_be_canceled);
     tcase_add_test(c, synced_blocks_survive_with_few_open_files);
     tcase_add_test(c, a_file_of_an_earlier_process_gets_a_durable_name);
     tcase_add_test(c, a_full_disk_is_retried_and_blocks_are_read_from_memory);
