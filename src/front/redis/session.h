@@ -29,7 +29,7 @@ struct hf_net_session_config {
 
 struct hf_net_session_events {
     /* The next reply in the order of the commands; the callee owns the buffer. May come from inside
-     * hf_net_session_run, and must not call any function of this header. */
+     * hf_net_session_run, and must not call any function of this header that changes the session. */
     void (*on_reply)(void *data, struct hf_buf flat, enum hf_outcome outcome);
     /* Commands are accepted again. */
     void (*on_ready)(void *data);
