@@ -4,8 +4,8 @@ from defects import defect
 ACCOUNT, CONN = "src/front/client/account.c", "src/front/redis/conn.c"
 
 defect("largest-connection-pays", "R830", "buffers: the largest connection is closed, whoever owns it",
-       (ACCOUNT, "&& owner_of(a) == clients->pool.top)",
-        "&& ($largest-connection-pays || owner_of(a) == clients->pool.top))"),
+       (ACCOUNT, " owner_of(a) == clients->pool.top)",
+        " ($largest-connection-pays || owner_of(a) == clients->pool.top))"),
        case="cluster/buffers test_the_largest_owner_pays_although_another_has_the_largest_connection")
 
 defect("large-requests-never-wait", "R831", "buffers: a large request does not wait for room",

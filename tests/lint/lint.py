@@ -242,7 +242,7 @@ LIBRARIES = {
     "zlib.h": "batch tool",
     "lz4frame.h": "batch",
     "snappy-c.h": "batch",
-    "jansson.h": "data tool topics ui trace object",
+    "jansson.h": "data tool topics ui trace object server",
     "curl/curl.h": "trace object",
     "librdkafka/rdkafka.h": "import",
     "openssl/ssl.h": "tls tool setup bench extension",
