@@ -10,10 +10,11 @@ from clusters import cap
 from harness import PATIENCE, Cluster, ReplyError, only_in_full, run_tests, wait_for
 from replies import pipeline
 from shards import Sharded
+from tenants import create, login
 
 MIB = 1 << 20
 BITMAPS = "for i = 1, ARGV[2] do redis.pcall('SETBIT', ARGV[1] .. i, 500000, 1) end return 1"  # of 61 KiB each
-MESSAGE_TOO_LARGE = 10
+DELETE_TOPICS, MESSAGE_TOO_LARGE = 20, 10
 
 
 @contextlib.contextmanager
@@ -119,6 +120,77 @@ def test_a_refused_request_has_no_effect_on_any_node_or_in_a_replay():
         replaying.start()
         c.settle()
         c.same_digest()
+
+
+def test_a_command_that_no_meter_stops_is_refused_before_the_log():
+    with Cluster(2).with_kafka() as c:
+        c.prevent_elections()
+        leader, many = c.leader(), range(10000)
+        leader.call("CONFIG", "SET", "apply-memory", "1mb")
+        leader.call("SET", 0, 1)
+        session = leader.call("HF.SESSION", "OPEN")
+        requests = [("DEL", *many), ("UNLINK", *many), ("HF.ONCE", session, 1, "DEL", *many), ("BLPOP", *many, 0),
+                    ("LMPOP", len(many), *many, "LEFT"), ("ACL", "DELUSER", *many), ("DEL", 0, "k" * 2 * MIB),
+                    ("HF.FOLLOW", "APPLY", "s", 1, 1, "", 0, 0, 0, 0, *(2, "DEL", 0) * 70000)]
+        for node in c.nodes:
+            conn, kafka = node.conn(), kafka_wire.Kafka(node.kafka_port)
+            for reply in *pipeline(conn, *requests), multi(conn, [("DEL", *range(100))] * 100):
+                assert is_refused(reply) and str(reply).endswith("send it in smaller parts"), reply
+            assert str(reply).startswith("EXECABORT")
+            errors = {error for _, error in kafka.ask(DELETE_TOPICS, 1, [f"t{i}" for i in many], 30000)[1]}
+            assert errors == {MESSAGE_TOO_LARGE}, errors
+        c.settle()
+        assert sorted(int(node.info("stats")["apply_refusals"]) for node in c.nodes) == [0, 2 * (len(requests) + 2)]
+        assert leader.call("EXISTS", 0) == 1
+
+
+def test_deletions_of_any_size_leave_a_small_node_alive():
+    with capped(1, 200, "--state-memory", "16mb", "--entry-bytes", "8mb") as (c, conn):
+        create(c.leader(), "acme")
+        conn, n = login(c.leader(), "acme"), budget(c.leader()) // 560
+        conn.sock.settimeout(10 * PATIENCE)
+        for first in range(0, 2 * n, 10000):
+            conn.call("MSET", *(word for key in range(first, min(first + 10000, 2 * n)) for word in (key, 1)))
+        assert is_refused(pipeline(conn, ("DEL", *range(2 * n)))[0])
+        assert pipeline(conn, ("DEL", *range(n)), ("UNLINK", *range(n, 2 * n)), ("DBSIZE",)) == [n, n, 0]
+
+
+def release_everything(key_mib, state_mib):
+    with capped(1, 150, "--state-memory", f"{state_mib}mb") as (c, conn):
+        node, name = c.leader(), "k" * 2 * MIB
+        n = 100 * key_mib
+        for i in range(key_mib):
+            pipeline(conn, *[("RPUSH", key, *[b"%10000d" % i] * 100) for key in ("deleted", "trimmed", "jobs")],
+                     ("APPEND", "string", b"x" * MIB))
+        lease = conn.call("HF.LEASE", "GRANT", 600000)
+        token = conn.call("HF.LOCK", name + "lock", 600000)
+        conn.call("SET", name, 1)
+        conn.call("CONFIG", "SET", "apply-memory", 1)
+        assert pipeline(conn, ("DEL", "deleted"), ("UNLINK", "string"), ("DEL", name), ("LTRIM", "trimmed", 200, 201),
+                        ("HF.UNLOCK", name + "lock", token), ("LLEN", "trimmed")) == [1, 1, 1, "OK", 1, 2]
+        assert conn.call("HF.LEASE", "KEEPALIVE", lease) > 0
+        for words in ("LPOP", "jobs", 300), ("LMPOP", 1, "jobs", "RIGHT", "COUNT", 300):
+            assert is_refused(pipeline(conn, words)[0])
+        assert len(conn.call("LPOP", "jobs", 100)) == 100 and conn.call("LLEN", "jobs") == n - 100
+        assert len(conn.call("LPOP", "trimmed", 10**9)) == 2
+
+        # The client does not read, so that its element still waits behind a large reply when it disconnects.
+        conn.call("CONFIG", "SET", "apply-memory", 0)
+        conn.call("SET", "large", b"x" * 8 * MIB)
+        conn.call("CONFIG", "SET", "apply-memory", 1)
+        with contextlib.closing(node.conn()) as gone:
+            gone.raw(gone.encode("GET", "large") + gone.encode("BLPOP", "jobs", 0))
+            wait_for("the pop", lambda: conn.call("LLEN", "jobs") == n - 101)
+        wait_for("the return of the element", lambda: conn.call("LLEN", "jobs") == n - 100)
+
+
+def test_what_releases_memory_or_a_lock_succeeds_under_any_limit():
+    release_everything(3, 32)
+
+
+def test_the_deletion_of_keys_that_are_larger_than_the_node():
+    only_in_full()
+    release_everything(160, 16)
 
 
 def test_ticks_and_the_common_log_are_never_refused():

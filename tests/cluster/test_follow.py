@@ -80,6 +80,23 @@ def test_snapshots_and_refusals():
         check_snapshots(c.leader())
 
 
+def test_large_deletions_are_sent_in_parts():
+    keys = [f"k{i}" for i in range(70000)]
+    with Cluster(1) as c, Source() as source:
+        node, conn = c.leader(), source.conn()
+        pipeline(conn, *[("SET", key, 1) for key in keys[::100]], ("SET", keys[-1], 1))
+        with Follower(node, source.url) as follower:
+            follower.wait_text("caught up")
+            node.call("CONFIG", "SET", "apply-memory", "1mb")
+            pipeline(conn, ("DEL", *keys), ("INCR", "n"))
+            follower.wait_value(node, "n", b"1")
+            assert node.call("DBSIZE") == 1
+            pipeline(conn, ("MULTI",), *[("SET", "k0", 1), ("UNLINK", *keys[:1000])] * 70, ("INCR", "n"), ("EXEC",))
+            follower.wait_value(node, "n", b"2")
+            assert node.call("DBSIZE") == 1
+            follower.stop()
+
+
 def test_resynchronizations():
     settings = ["--repl-backlog-size", 16384, "--repl-diskless-sync", "no"]
     with Cluster(1) as c, Source(extra=settings) as source, Relay(source.port) as relay, \

@@ -105,6 +105,17 @@ def test_parts_are_refused_as_a_whole():
     assert tenant.call(*mset(keys[:2])) == "OK"
 
 
+def test_a_deletion_with_one_large_part_deletes_nothing():
+    conn, keys = connect(0), [tag + "kept" for tag in TAGS]
+    many = [f"{TAGS[1]}{i}" for i in range(10000)]
+    conn.call(*mset(keys))
+    conn.call("CONFIG", "SET", "apply-memory", "1mb")
+    for words in keys + many, keys[1:2] + many:
+        assert outcome(conn, "DEL", *words).endswith("nothing was executed: send it in smaller parts")
+    conn.call("CONFIG", "SET", "apply-memory", 0)
+    assert conn.call("DEL", *keys, *many) == 3
+
+
 def test_the_merged_reply_is_limited():
     conn, keys = connect(0), [tag + "large" for tag in TAGS]
     conn.call(*mset(keys, "x" * 500000))

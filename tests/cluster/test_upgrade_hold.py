@@ -355,6 +355,20 @@ def test_the_tool_of_the_last_release_finalizes_and_the_limit_of_steps_stays():
         assert c.nodes[0].info("stats")["apply_steps"] == before != "0"
 
 
+def test_a_large_deletion_is_refused_during_the_hold_also_on_its_way_to_an_old_leader():
+    with old_cluster(voters=2) as c:
+        c.call("CONFIG", "SET", "apply-memory", "1mb")
+        c.call("SET", 0, 1)
+        old = c.leader()
+        new, = (node for node in c.nodes if node is not old)
+        change_release(c, [new], HOLDFASTD)
+        assert c.leader() is old and outcome(new, "DEL", *range(10000)).endswith("send it in smaller parts")
+        succeed("transfer", new.number, *at(old))
+        assert c.leader() is new
+        assert outcome(old, "DEL", *range(10000)).endswith("send it in smaller parts")
+        assert old.call("DEL", *range(1000)) == 1 and levels(c) == [LAST_LEVEL] * 2
+
+
 def test_a_new_cluster_needs_no_command():
     with Cluster(3) as c:
         assert levels(c) == [NEW_LEVEL] * 3

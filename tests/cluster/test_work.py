@@ -118,14 +118,18 @@ def test_the_setting_limits_the_root_and_tenants_without_a_limit_of_their_own():
         assert is_refused(pipeline(large, ("EVAL", LOOP, 0, 4 * LOWEST))[0])
 
 
-def test_deletions_and_flushes_are_never_refused():
+def test_a_deletion_has_the_limit_too_but_a_flush_has_none():
     with Cluster(1) as c:
         conn = with_jobs(c.leader(), "acme", "MAX-STEPS", LOWEST)
         keys = range(100000)
         for first in keys[::10000]:
             conn.call("MSET", *(word for key in range(first, first + 10000) for word in (key, 1)))
         assert is_refused(multi(conn, ("DEL", *keys)))
-        assert conn.call("DEL", *keys) == len(keys)
+        assert is_refused(reply := pipeline(conn, ("DEL", *keys))[0]) and "parts" in str(reply)
+        before = stat(c.leader(), "work_steps_total")
+        assert conn.call("DEL", *keys[:80000]) == 80000
+        wait_for("the count", lambda: stat(c.leader(), "work_steps_total") - before > LOWEST * 0.9)
+        assert stat(c.leader(), "work_steps_total") - before <= LOWEST
         assert conn.call("FLUSHDB") == conn.call("FLUSHALL") == "OK"
 
 

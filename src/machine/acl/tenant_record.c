@@ -5,6 +5,7 @@
 #include "acl/tenant_record.h"
 
 #include "command/feed.h"
+#include "command/realm.h"
 #include "store/users.h"
 
 bool hf_tenant_is_name(struct hf_slice name)
@@ -58,6 +59,13 @@ static struct hf_slice stored_name(struct hf_slice name, uint8_t out[1 + HF_TENA
     out[0] = HF_TENANT_MARK;
     memcpy(out + 1, name.ptr, name.len);
     return hf_slice(out, 1 + name.len);
+}
+
+uint64_t hf_tenant_record_steps(const struct hf_tenant_record *record)
+{
+    size_t at = sizeof(uint64_t) + 1 + HF_COUNTS * sizeof(uint32_t);
+
+    return record->rest.len >= at + sizeof(uint64_t) ? hf_load_u64(record->rest.ptr + at) : 0;
 }
 
 bool hf_tenant_record_get(struct hf_store *s, struct hf_slice name, struct hf_tenant_record *out)

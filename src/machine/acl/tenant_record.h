@@ -1,6 +1,6 @@
 /* tenant_record.h: the records of tenants in the state. A record is stored among the users, under a name that no user
  * can have (store/users.h). It therefore reaches the loop thread, the common log and its images as a user does. The
- * functions ignore the entered realm. State thread, except for the first three. */
+ * functions ignore the entered realm. State thread, except for the first four. */
 #ifndef HF_ACL_TENANT_RECORD_H
 #define HF_ACL_TENANT_RECORD_H
 
@@ -27,6 +27,8 @@ struct hf_tenant_record {
 bool hf_tenant_is_name(struct hf_slice name);
 void hf_tenant_record_encode(const struct hf_tenant_record *record, struct hf_buf *out);
 bool hf_tenant_record_decode(struct hf_slice text, struct hf_tenant_record *out);
+/* Returns the max-steps in `rest` (common/realms.c), or 0. */
+uint64_t hf_tenant_record_steps(const struct hf_tenant_record *record);
 
 /* The slices are valid until the record changes. */
 bool hf_tenant_record_get(struct hf_store *s, struct hf_slice name, struct hf_tenant_record *out);

@@ -151,6 +151,7 @@ void acl_tenants_set(struct hf_rights *r, struct hf_slice name, struct hf_slice 
     if (t->realm != 0)
         hf_table_add(&r->realms, &t->by_realm, hash_of_realm(t->realm));
     t->limits = t->exists ? record.limits : (struct hf_tenant_limits){0};
+    t->max_steps = t->exists ? hf_tenant_record_steps(&record) : 0;
     acl_staged_set(r, t, t->exists && record.rest.len >= sizeof(uint64_t) ? hf_load_u64(record.rest.ptr) : 0);
     t->changed = ++r->era;
     HF_LIST_EACH (struct hf_rights_user, u, &t->users, in_tenant)

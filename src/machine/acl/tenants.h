@@ -13,6 +13,7 @@ struct hf_rights_tenant {
     struct hf_rights *all;
     uint64_t realm; /* the live one; 0 = none. A connection keeps that of its login (hf_client.realm) */
     struct hf_tenant_limits limits;
+    uint64_t max_steps;           /* 0 = the default */
     struct hf_list users;         /* private */
     struct hf_list logins;        /* maintained by the fronts (client/realm.c) */
     struct hf_throttle *throttle; /* as in hf_rights_user */

@@ -6,7 +6,11 @@
  * store's meter (store/meter.h), and are undone if they exceed the budget.
  *
  * From HF_LEVEL_WORK on, that meter also limits the work of a request: to apply-steps, or to the max-steps of its
- * tenant. A request with such a limit runs under the meter unless its payload shows that it takes little work. */
+ * tenant. A request with such a limit runs under the meter unless its payload shows that it takes little work.
+ *
+ * Deletions, administrative commands and most requests of Kafka run without the meter. Their plan has a demand instead,
+ * which follows from the number and the length of their arguments. A plan whose demand exceeds the limits does not
+ * enter the log (dispatch/demand.c). That is not replicated, so it holds at every feature level. */
 #ifndef HF_COMMAND_BUDGET_H
 #define HF_COMMAND_BUDGET_H
 
@@ -34,6 +38,7 @@
 #define HF_BUDGET_WAIVED "none"
 
 #define HF_ENTRY_WEIGHT_MAX (32u << 20) /* unless the entry has only one request */
+#define HF_DEMAND_BYTES_MIN (4u << 20)  /* passes under any limit, so that a low one can be raised again */
 
 struct hf_weight {
     uint64_t bytes;
@@ -51,7 +56,7 @@ enum hf_guard {
     HF_GUARD_SCRIPT,  /* likewise, but it has a savepoint of its own */
     HF_GUARD_SIZE,    /* it cannot be undone, and is refused beforehand if its payload exceeds the budget */
     HF_GUARD_STEPS,   /* it frees memory, so it has a savepoint only for a limit of steps */
-    HF_GUARD_NONE,    /* it is never refused */
+    HF_GUARD_NONE,    /* applying never refuses it */
     HF_GUARD_CARRIER, /* the commands inside it are the requests */
 };
 
@@ -72,6 +77,10 @@ void hf_weigh_payload(struct hf_weight *w, struct hf_reader *in);
 /* A `weigh` for short commands that may store much. */
 void hf_weigh_copy(struct hf_weight *w, struct hf_reader *in);
 enum hf_guard hf_guard_of(const struct hf_command *row);
+/* Reports whether clients can send this WRITE row, and no meter stops it. */
+bool hf_row_has_demand(const struct hf_command *row);
+/* n_words includes the name. */
+struct hf_demand hf_demand_of(const struct hf_command *row, uint64_t n_words, uint64_t payload_bytes);
 
 /* The settings, for the loop thread; 0 = not set. */
 struct hf_budget_settings {

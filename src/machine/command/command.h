@@ -25,6 +25,12 @@
 
 /* ---- plan ---------------------------------------------------------------------------------------- */
 
+/* The weight of those commands of a plan that applying cannot stop at the budget (budget.h). */
+struct hf_demand {
+    uint64_t bytes, steps;
+    uint32_t n_parts; /* at most 1 if it cannot be sent in parts */
+};
+
 /* A planned command: op and payload for the entry, or a refusal. */
 struct hf_plan {
     uint16_t op;
@@ -39,6 +45,7 @@ struct hf_plan {
     uint32_t scripts_hash;   /* of an SQL result: hf_sql_hash_scripts */
     uint8_t database;        /* the database in which the command runs */
     uint64_t realm;          /* and its realm (store/realms.h); 0 = the root */
+    struct hf_demand demand;
 };
 void hf_plan_free(struct hf_plan *p);
 /* Reports whether this plan or a nested one holds too much memory to be kept for the next command. */
@@ -382,6 +389,7 @@ struct hf_command {
     uint32_t categories; /* enum hf_category: from Redis, or from flags and group, plus the row's own */
     uint8_t access[2];   /* enum hf_access: of the first key and of the others */
     bool has_variable_access;
+    bool has_demand; /* hf_row_has_demand */
 };
 
 /* Builds the table from NULL-terminated lists of row arrays; each array ends with a row without a name. `internal` has

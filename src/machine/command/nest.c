@@ -150,6 +150,9 @@ int hf_plan_nested(struct hf_plan *plan, const struct hf_args *words, uint32_t a
         return -1;
     }
     hf_plan_needs(plan, plan->inner->level);
+    plan->demand.bytes += plan->inner->demand.bytes;
+    plan->demand.steps += plan->inner->demand.steps;
+    plan->demand.n_parts += plan->inner->demand.n_parts;
     hf_buf_put_u16(&plan->payload, plan->inner->op);
     hf_buf_put_u32(&plan->payload, (uint32_t)plan->inner->payload.len);
     hf_buf_move(&plan->payload, &plan->inner->payload);

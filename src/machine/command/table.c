@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/budget.h"
 #include "command/carrier.h"
 #include "command/follow.h"
 #include "command/metrics.h"
@@ -57,6 +58,7 @@ static void give_op(struct hf_command *row)
     HF_ASSERT(row->op < HF_OP_LIMIT);
     HF_ASSERT(table.by_op[row->op] == NULL);
     table.by_op[row->op] = row;
+    row->has_demand = hf_row_has_demand(row);
 }
 
 static struct hf_command *add_variant(const struct hf_command *row)
@@ -523,11 +525,14 @@ int hf_command_plan(const struct hf_command *cmd, struct hf_plan *plan, const st
     plan->refusal.discard = false;
     plan->op = cmd->op;
     plan->level = cmd->level;
+    plan->demand = (struct hf_demand){0};
     if (has_oversized_key(cmd, args)) {
         hf_reply_error(&plan->refusal, "ERR key is longer than 268435456 bytes");
         return -1;
     }
     rc = cmd->plan(plan, args);
+    if (cmd->has_demand)
+        plan->demand = hf_demand_of(cmd, args->n, plan->payload.len);
     /* A refusal without a text, or a text without a refusal, would leave the client without its answer. */
     HF_ASSERT((rc != 0) == (plan->refusal.buf.len != 0));
     return rc;

@@ -13,6 +13,9 @@
 #define GUESS  (16u << 10)
 #define COPY   (2u << 20) /* few share an entry, so that a pipeline of large copies succeeds */
 
+#define WORD_BYTES 512u /* the deletion of a key: its row, its cell, its event and its place in a realm's directory */
+#define WORD_STEPS 60u  /* as the store counts it */
+
 enum form {
     FORM_UNLISTED,
     FORM_PLAIN, /* `bytes`, and `factor` for each byte of the payload */
@@ -160,6 +163,23 @@ enum hf_guard hf_guard_of(const struct hf_command *row)
     if (is_internal || (row->flags & (HF_CMD_NO_MULTI | HF_CMD_RIGHTS)))
         return row->op > HF_OP_MAX ? HF_GUARD_SIZE : HF_GUARD_NONE;
     return HF_GUARD_UNDO;
+}
+
+/* The statements of SQL do not enter the log; their results have a weight. */
+bool hf_row_has_demand(const struct hf_command *row)
+{
+    enum hf_guard guard = hf_guard_of(row);
+
+    return (guard == HF_GUARD_NONE || guard == HF_GUARD_STEPS || guard == HF_GUARD_SIZE) &&
+           (row->id != UINT16_MAX || row->stands_for) && !(row->flags & HF_CMD_SQL);
+}
+
+/* Any argument may name something that changes. A key is copied several times, unlike records and pages. */
+struct hf_demand hf_demand_of(const struct hf_command *row, uint64_t n_words, uint64_t payload_bytes)
+{
+    return (struct hf_demand){.bytes = (n_words - 1) * WORD_BYTES + payload_bytes * (row->op <= HF_OP_MAX ? 4 : 1),
+                              .steps = (n_words - 1) * WORD_STEPS + 2 * payload_bytes / HF_BYTES_A_STEP,
+                              .n_parts = row->arity < 0 && n_words > (uint64_t)-row->arity ? 2 : 1};
 }
 
 void hf_weigh_payload(struct hf_weight *w, struct hf_reader *in)

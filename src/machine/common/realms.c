@@ -28,7 +28,7 @@ struct hf_tenant hf_tenant_of(const struct hf_tenant_record *record)
     t.is_staged_unlimited = (flags & IS_STAGED_UNLIMITED) != 0;
     for (unsigned i = 0; i < HF_COUNTS; i++)
         t.counts[i] = record->rest.len != 0 ? hf_read_u32(&in) : HF_REALM_COUNT_DEFAULT;
-    t.max_steps = hf_reader_left(&in) != 0 ? hf_read_u64(&in) : 0;
+    t.max_steps = hf_tenant_record_steps(record);
     return t;
 }
 

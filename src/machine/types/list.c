@@ -2,12 +2,17 @@
 #include "types/collection.h"
 
 #include "command/args.h"
+#include "command/budget.h"
 #include "command/feed.h"
 #include "command/ops.h"
 #include "command/rows.h"
 #include "types/types.h"
 
 #include "base/mem.h"
+
+#include <inttypes.h>
+
+#define ELEMENT_HEAD_BYTES 5u /* in a reply */
 
 /* ---- what they share ----------------------------------------------------------------------------- */
 
@@ -54,9 +59,18 @@ static bool may_take(struct hf_apply_ctx *cx, struct hf_slice key, uint64_t rank
         return false;
     }
     hf_store_items_walk(cx->store, key, rank, n, false, add_bytes, &bytes);
-    if (bytes <= HF_REPLY_BYTES_MAX)
+    if (bytes > HF_REPLY_BYTES_MAX) {
+        hf_reply_errorf(out, "ERR nothing was done: the elements are longer than %u bytes together",
+                        HF_REPLY_BYTES_MAX);
+        return false;
+    }
+    bytes = 2 * (bytes + n * ELEMENT_HEAD_BYTES); /* the reply and a copy */
+    if (bytes <= HF_DEMAND_BYTES_MIN || bytes <= cx->budget.bytes || cx->budget.bytes == 0 ||
+        hf_store_level(cx->store) < HF_LEVEL_NO_WAIVERS)
         return true;
-    hf_reply_errorf(out, "ERR nothing was done: the elements are longer than %u bytes together", HF_REPLY_BYTES_MAX);
+    (void)hf_store_fits(cx->store, bytes); /* this ends a request that runs under the meter */
+    hf_reply_errorf(out, HF_ERR_BUDGET " (%" PRIu64 " bytes); nothing was removed: use a smaller count",
+                    cx->budget.bytes);
     return false;
 }
 

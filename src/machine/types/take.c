@@ -169,12 +169,15 @@ static int plan_give_back(struct hf_plan *plan, const struct hf_args *args)
 {
     struct hf_args words = inner_words(args);
     struct hf_wait_header header;
+    int rc;
 
     if (!hf_wait_header_read(args->at[1], &header))
         return hf_plan_refuse(plan, HF_ERR_SYNTAX);
     hf_buf_put_u64(&plan->payload, header.session);
     hf_buf_put_u64(&plan->payload, header.seq);
-    return hf_plan_nested(plan, &words, ALLOWED, HF_COMMAND_GIVE_BACK);
+    rc = hf_plan_nested(plan, &words, ALLOWED, HF_COMMAND_GIVE_BACK);
+    plan->demand = (struct hf_demand){0}; /* the command does not run again */
+    return rc;
 }
 
 /* Elements and members as the replies have them, the outermost first. */

@@ -59,11 +59,14 @@ enum hf_wait hf_dispatch_start_foreign(struct hf_dispatcher *d, struct hf_lane *
             return clearance == HF_CLEARANCE_LATER ? WAIT_LEADER : refuse(lane, req, HF_CAUSE_LEADER_TIMEOUT);
     }
     req->missing_level = 0;
-    if (shard->level < HF_LEVEL_MAX && req->command->flags & HF_CMD_WRITE && hf_dispatch_plan(req) == 0 &&
-        d->plan.level > shard->level) {
-        req->missing_level = d->plan.level;
-        /* Once this node's shard is finalized, the other one is about to be, or the view of it is outdated. */
-        return hf_dispatch_is_held(d->home, req->missing_level) ? refuse(lane, req, HF_CAUSE_HELD) : WAIT_LEADER;
+    if (shard->level < HF_LEVEL_MAX && req->command->flags & HF_CMD_WRITE && hf_dispatch_plan(req) == 0) {
+        if (d->plan.level > shard->level) {
+            req->missing_level = d->plan.level;
+            /* Once this node's shard is finalized, the other one is about to be, or the view of it is outdated. */
+            return hf_dispatch_is_held(d->home, req->missing_level) ? refuse(lane, req, HF_CAUSE_HELD) : WAIT_LEADER;
+        }
+        if (hf_dispatch_refuse_demand(req))
+            return WAIT_NOTHING;
     }
     return hf_dispatch_forward(d, lane, req, shard->leader, shard->term);
 }

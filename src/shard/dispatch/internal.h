@@ -564,6 +564,8 @@ struct hf_args hf_dispatch_wrap_wait(struct hf_dispatch_req *req, const struct h
                                      const struct hf_buf *header);
 /* hf_command_plan of the wrapped command into the dispatcher's plan. */
 int hf_dispatch_plan(struct hf_dispatch_req *req);
+/* After that, for the first waiting command of a lane: ends it with an error if hf_demand_refuses its plan. */
+bool hf_dispatch_refuse_demand(struct hf_dispatch_req *req);
 
 /* memory.c */
 /* What a plan or a message adds to each word, and to all of them; more only costs a few more pages at once. */
@@ -641,6 +643,8 @@ void hf_dispatch_leave(struct hf_lane *lane);
 void hf_dispatch_fail_blocked(struct hf_lane *lane, enum hf_cause cause);
 /* Reports whether the reply is that of a leader that stepped down without knowing whether it took something. */
 bool hf_dispatch_is_open(const struct hf_dispatch_req *req);
+/* Reports whether an earlier attempt of a blocking command may have removed an element. */
+bool hf_dispatch_is_uncertain(const struct hf_dispatch_req *req);
 /* For hf_dispatch_finish, with the reply set. Frees the waiter. */
 void hf_dispatch_end_wait(struct hf_dispatch_req *req, enum end end);
 /* Permissions or the map have changed: refuses the waiters that have lost their permission or their slot. */

@@ -250,16 +250,6 @@ static enum hf_wait wait_for_level(struct hf_dispatcher *d, struct hf_dispatch_r
     return hf_dispatch_is_held(d, level) ? fail_first(req, HF_CAUSE_HELD, level) : WAIT_LEADER;
 }
 
-/* A leader of an older release might misread a newer command or option. So a command is planned before it is forwarded,
- * only to learn the level that it needs, including its nested commands. A cluster that has the level of this release
- * skips that. */
-static bool is_level_reached(struct hf_dispatcher *d, struct hf_dispatch_req *req)
-{
-    uint32_t level = hf_state_level(d->state);
-
-    return level >= HF_LEVEL_MAX || hf_dispatch_plan(req) != 0 || d->plan.level <= level;
-}
-
 /* ---- writes on the leader ------------------------------------------------------------------------------ */
 
 /* The lane keeps its turn while the memory of a large command is prepared. */
@@ -370,7 +360,7 @@ static bool plan_write(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_
     rc = hf_dispatch_plan(req);
     req->context.carrier.is_full = false; /* it may yet be forwarded to another leader */
     if (rc == 0)
-        return true;
+        return d->plan.demand.bytes == 0 || !hf_dispatch_refuse_demand(req);
     refusal = hf_buf_slice(&d->plan.refusal.buf);
     hf_dispatch_leave_queue(lane, req);
     hf_buf_put(&req->reply.buf, refusal.ptr, refusal.len);
@@ -779,8 +769,13 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
         hf_costs_classify(req, lane->turn.sharer);
         return start_write(d, lane, req, term);
     }
-    if (!is_level_reached(d, req))
-        return wait_for_level(d, req, d->plan.level);
+    /* A leader of the previous release might misread a newer command or option, and accepts any demand. */
+    if (hf_state_level(d->state) < HF_LEVEL_MAX && hf_dispatch_plan(req) == 0) {
+        if (d->plan.level > hf_state_level(d->state))
+            return wait_for_level(d, req, d->plan.level);
+        if (hf_dispatch_refuse_demand(req))
+            return WAIT_NOTHING;
+    }
     req->missing_level = 0;
     leader = hf_consensus_leader(d->consensus);
     return leader == 0 ? WAIT_LEADER : hf_dispatch_forward(d, lane, req, leader, term);

@@ -168,6 +168,11 @@ bool hf_dispatch_is_open(const struct hf_dispatch_req *req)
            hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) == HF_REPLY_PUSH;
 }
 
+bool hf_dispatch_is_uncertain(const struct hf_dispatch_req *req)
+{
+    return req->waiter && req->waiter->is_uncertain;
+}
+
 static bool is_leading(const struct hf_waiter *w)
 {
     const struct hf_dispatcher *d = w->d;

@@ -501,6 +501,8 @@ int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan
         hf_payer_take_over(HF_PAYER_NODE, plan->payload.data);
     b = open_batch(p);
     hf_weigh(&weight, plan->op, hf_buf_slice(&plan->payload));
+    if (plan->demand.bytes > weight.bytes)
+        weight.bytes = plan->demand.bytes;
     if (b->n_commands == HF_FLOORS_COMMANDS_MAX ||
         (b->n_commands > 0 && b->weight_bytes + weight.bytes > HF_ENTRY_WEIGHT_MAX) ||
         (b->n_commands > 0 && hf_entry_size(&b->writer) + b->senders.runs.len + bytes > p->config.entry_bytes_max)) {

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/ops.h"
+#include "dispatch/demand.h"
 #include "route/internal.h"
 #include "value/read.h"
 
@@ -251,8 +252,8 @@ bool parts_continue(struct hf_route *route)
     return true;
 }
 
-/* A wrong argument or a missing permission must refuse all parts. */
-static void check_whole(const struct hf_dispatch_req *req, struct hf_lane_result *error)
+/* A wrong argument, a missing permission or the size must refuse all parts. */
+static void check_whole(const struct hf_router *r, const struct hf_dispatch_req *req, struct hf_lane_result *error)
 {
     struct hf_acl_refusal refusal = {HF_ACL_COMMAND, req->command, hf_slice_str(req->command->name)};
     struct hf_plan plan = {0};
@@ -262,6 +263,8 @@ static void check_whole(const struct hf_dispatch_req *req, struct hf_lane_result
         hf_acl_refuse(hf_rights_name(req->user), &refusal, &error->reply);
     } else if ((req->command->flags & HF_CMD_WRITE) && hf_command_plan(req->command, &plan, &req->args) != 0) {
         hf_buf_move(&error->reply.buf, &plan.refusal.buf);
+    } else {
+        (void)hf_demand_refuses(r->parts.dispatcher, req, &plan, &error->reply);
     }
     hf_plan_free(&plan);
 }
@@ -289,7 +292,7 @@ bool parts_start(struct hf_route *route, const struct hf_map *map)
     qsort(v->keys, v->n_keys, sizeof *v->keys, compare_keys);
     if (req->command == route->router->mget)
         v->values = hf_calloc(v->n_keys, sizeof *v->values);
-    check_whole(req, &v->error);
+    check_whole(route->router, req, &v->error);
     hf_list_append(&route->divisions, &v->in_route);
     route->dividing = v;
     return parts_continue(route);

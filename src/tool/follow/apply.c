@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "base/util.h"
+#include "command/budget.h"
 #include "command/follow.h"
 #include "follow/apply_link.h"
 #include "follow/apply_rewrite.h"
@@ -25,6 +26,8 @@
 /* A unit is split beyond these, which are below the defaults of max-args and client-query-buffer-limit. */
 #define UNIT_WORDS_MAX 1000000u
 #define UNIT_BYTES_MAX (256u << 20)
+/* Likewise for its deletions. The cluster always accepts HF_ENTRY_WEIGHT_MAX, and the batch has earlier units too. */
+#define UNIT_DEMAND_MAX (HF_ENTRY_WEIGHT_MAX / 8 * 5)
 
 #define WINDOW_BATCHES 8u
 #define WINDOW_BYTES   (32u << 20)
@@ -39,7 +42,8 @@
 struct commands {
     struct hf_buf words;
     size_t n_words, n;
-    uint32_t database; /* selected after them, or NO_DATABASE if there are none */
+    uint64_t demand_bytes; /* command/budget.h */
+    uint32_t database;     /* selected after them, or NO_DATABASE if there are none */
 };
 
 struct batch {
@@ -118,6 +122,26 @@ static void put_words(struct hf_buf *out, const struct hf_slice *words, size_t n
         hf_tool_put_word(out, words[i]);
 }
 
+static size_t bytes_of(const struct follow_piece *piece)
+{
+    size_t bytes = 0;
+
+    for (size_t i = 0; i < piece->n_head; i++)
+        bytes += piece->head[i].len;
+    for (size_t i = 0; i < piece->n_tail; i++)
+        bytes += piece->tail[i].len;
+    return bytes;
+}
+
+/* An upper bound: an argument takes at most 8 more bytes in a payload. */
+static uint64_t demand_of(const struct follow_piece *piece)
+{
+    const struct hf_command *row = hf_command_find(piece->head[0]);
+    size_t n = piece->n_head + piece->n_tail;
+
+    return row && (row->has_demand || row->subcommands) ? hf_demand_of(row, n, bytes_of(piece) + 8 * n).bytes : 0;
+}
+
 static void put_piece(struct commands *c, uint32_t database, const struct follow_piece *piece)
 {
     int64_t n = (int64_t)(piece->n_head + piece->n_tail);
@@ -131,6 +155,7 @@ static void put_piece(struct commands *c, uint32_t database, const struct follow
     put_words(&c->words, piece->head, piece->n_head);
     put_words(&c->words, piece->tail, piece->n_tail);
     c->n_words += 1 + (size_t)n;
+    c->demand_bytes += demand_of(piece);
     c->n++;
 }
 
@@ -138,7 +163,7 @@ static void clear(struct commands *c)
 {
     if (c->words.cap > HF_BUF_LARGE_BYTES)
         hf_buf_free(&c->words);
-    c->words.len = c->n_words = c->n = 0;
+    c->demand_bytes = c->words.len = c->n_words = c->n = 0;
     c->database = NO_DATABASE;
 }
 
@@ -459,6 +484,7 @@ static void move_transaction(struct follow_applier *a)
     hf_buf_move(&a->open.words, &from->words);
     a->open.n_words += from->n_words;
     a->open.n += from->n;
+    a->open.demand_bytes += from->demand_bytes;
     a->open.database = from->database;
     clear(from);
 }
@@ -478,13 +504,28 @@ static bool is_flush(struct hf_slice name)
 
 static bool has_room(const struct commands *c, const struct follow_piece *piece)
 {
-    size_t bytes = c->words.len;
+    return c->n == 0 || (c->words.len + bytes_of(piece) <= UNIT_BYTES_MAX &&
+                         c->n_words + piece->n_head + piece->n_tail <= UNIT_WORDS_MAX &&
+                         c->demand_bytes + demand_of(piece) <= UNIT_DEMAND_MAX);
+}
 
-    for (size_t i = 0; i < piece->n_head; i++)
-        bytes += piece->head[i].len;
-    for (size_t i = 0; i < piece->n_tail; i++)
-        bytes += piece->tail[i].len;
-    return c->n == 0 || (bytes <= UNIT_BYTES_MAX && c->n_words + piece->n_head + piece->n_tail <= UNIT_WORDS_MAX);
+/* The parts of a large DEL count as one piece, because a tool that resumes may repeat them. */
+static bool add_parts(struct follow_applier *a, struct commands *to, struct follow_piece rest)
+{
+    bool is_del = hf_slice_is(rest.head[0], "DEL") || hf_slice_is(rest.head[0], "UNLINK");
+
+    do {
+        struct follow_piece part = rest;
+
+        while (is_del && part.n_tail > 1 && demand_of(&part) > UNIT_DEMAND_MAX)
+            part.n_tail /= 2;
+        if (!has_room(to, &part) && !split_unit(a))
+            return false;
+        put_piece(to, a->selected, &part);
+        rest.n_tail -= part.n_tail;
+        rest.tail = rest.n_tail != 0 ? rest.tail + part.n_tail : NULL;
+    } while (rest.n_tail != 0);
+    return true;
 }
 
 static bool add_piece(void *data, const struct follow_piece *piece)
@@ -504,8 +545,7 @@ static bool add_piece(void *data, const struct follow_piece *piece)
         is_ok = split_unit(a) &&
                 (hf_slice_is(piece->head[0], "FLUSHDB") ? delete_own_keys(a, a->selected) : delete_all_own_keys(a));
     } else {
-        is_ok = has_room(to, piece) || split_unit(a);
-        put_piece(to, a->selected, piece);
+        is_ok = add_parts(a, to, *piece);
     }
     a->n_pieces++;
     return is_ok;

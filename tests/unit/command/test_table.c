@@ -2,6 +2,8 @@
 #include "local/local.h"
 #include "suites.h"
 
+#include "command/budget.h"
+#include "command/carrier.h"
 #include "command/doc.h"
 #include "command/hidden.h"
 #include "command/ops.h"
@@ -10,6 +12,7 @@
 #include "payload.h"
 
 #include <ctype.h>
+#include <stdio.h>
 
 static void check_name(const char *name)
 {
@@ -574,6 +577,86 @@ START_TEST(test_rows_with_passwords_or_commands_mark_their_secrets)
 }
 END_TEST
 
+static bool is_listed(const char *list, const char *name)
+{
+    char word[48];
+
+    snprintf(word, sizeof word, " %s ", name);
+    return strstr(list, word) != NULL;
+}
+
+/* Add a row here only if no client chooses its size. Otherwise give it `stands_for`, or a guard in weight.c. */
+START_TEST(test_only_the_clusters_own_work_is_exempt_from_the_budget)
+{
+    static const char exempt[] =
+        " sql.exec " /* the log has its results instead */
+        "_give-back _setting _level _users _subscribers _node-password _verifiers-add _evict _configure "
+        "_topic-retain _producer-expire _compact-step _compact-end _topic-hold _topic-retag _topic-release "
+        "_tier-announce _tier-name _tier-uploaded _tier-release _tier-forget _group-tick _group-expel _txn-expire "
+        "_restored _restored-gap _other-history _sql-ahead _sql-copy _sql-refusal _sql-realm _sql-migrations "
+        "_common _common-rights _common-confirm _common-replace _common-skip _common-absent "
+        "_point-pause _point-resume _point-hold _point-release _shard-assign _shard-unassign _shard-split "
+        "_shard-finish _shard-cancel _shard-report _shard-prefer _shard-pin _shard-stage _shard-lock _shard-unlock "
+        "_shard-drop _shard-recover _shard-spare _shard-recruit _shard-untagged _sessions-used _fork _script-cache "
+        "_realms-delete _tenant-events _realm-restored ";
+    static const char carriers[] = " _in _wait hf.once hf.follow|apply "; /* see the next test */
+
+    for (unsigned op = 1; op < HF_OP_LIMIT; op++) {
+        const struct hf_command *row = hf_command_by_op((uint16_t)op);
+        enum hf_guard guard = row ? hf_guard_of(row) : HF_GUARD_UNDO;
+
+        if (guard == HF_GUARD_UNDO || guard == HF_GUARD_SCRIPT)
+            continue;
+        if (guard == HF_GUARD_CARRIER)
+            ck_assert_msg(is_listed(carriers, row->name), "%s is an unknown carrier", row->name);
+        else
+            ck_assert_msg(row->has_demand != is_listed(exempt, row->name), "%s must either have a demand or be listed",
+                          row->name);
+        if (row->has_demand && row->arity < 0)
+            ck_assert_msg(hf_demand_of(row, 1000, 0).n_parts > 1, "%s", row->name);
+    }
+}
+END_TEST
+
+static struct hf_demand demand_of_line(const char *line)
+{
+    struct hf_slice words[24];
+    struct hf_args args = {words, 0};
+    struct hf_reply error = {0};
+    struct hf_plan plan = {0};
+    struct hf_buf header = {0};
+    const struct hf_command *row;
+    struct hf_demand demand;
+
+    hf_wait_header_put(&header, &(struct hf_wait_header){.session = 1, .seq = 1, .known = hf_slice_str("")});
+    for (size_t n; (n = strcspn(line, " ")) != 0; line += n + (line[n] != 0))
+        words[args.n++] = line[0] == '@' ? hf_buf_slice(&header) : hf_slice(line, n);
+    row = words[0].ptr[0] == '_' ? hf_command_resolve_internal(&args) : hf_command_resolve(&args, &error);
+    ck_assert_ptr_nonnull(row);
+    ck_assert_int_eq(hf_command_plan(row, &plan, &args), 0);
+    demand = plan.demand;
+    hf_plan_free(&plan);
+    hf_buf_free(&header);
+    return demand;
+}
+
+START_TEST(test_a_wrapper_has_the_demand_of_its_commands)
+{
+    uint64_t bytes = demand_of_line("del a b").bytes;
+
+    ck_assert_uint_gt(bytes, demand_of_line("del a").bytes);
+    ck_assert_uint_eq(demand_of_line("del a").n_parts, 1);
+    ck_assert_uint_eq(demand_of_line("_in 1 del a b").bytes, bytes);
+    ck_assert_uint_eq(demand_of_line("hf.once 1 1 del a b").bytes, bytes);
+    ck_assert_uint_eq(demand_of_line("hf.fenced lock 1 del a b").bytes, bytes);
+    ck_assert_uint_eq(demand_of_line("hf.txn then 2 3 del a b 3 del a b").bytes, 2 * bytes);
+    ck_assert_uint_eq(demand_of_line("hf.follow apply s 1 1 id 0 0 0 0 3 del a b 3 del a b").bytes, 2 * bytes);
+    ck_assert_uint_eq(demand_of_line("hf.follow apply s 1 1 id 0 0 0 0 2 del a 2 del b").n_parts, 2);
+    ck_assert_uint_gt(demand_of_line("_wait @ blpop a b 0").bytes, bytes);
+    ck_assert_uint_eq(demand_of_line("_give-back @ blpop a b 0").bytes, 0);
+}
+END_TEST
+
 Suite *suite_table(void)
 {
     Suite *s = suite_create("table");
@@ -581,6 +664,8 @@ Suite *suite_table(void)
 
     tcase_add_test(tc, test_rows_are_complete_and_consistent);
     tcase_add_test(tc, test_rows_with_passwords_or_commands_mark_their_secrets);
+    tcase_add_test(tc, test_only_the_clusters_own_work_is_exempt_from_the_budget);
+    tcase_add_test(tc, test_a_wrapper_has_the_demand_of_its_commands);
     tcase_add_test(tc, test_op_numbers_never_change);
     tcase_add_test(tc, test_internal_rows_are_hidden);
     tcase_add_test(tc, test_level_that_a_command_needs);

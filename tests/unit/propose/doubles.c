@@ -258,6 +258,13 @@ uint64_t hf_consensus_term(const struct hf_consensus *c)
     return c->term;
 }
 
+uint64_t hf_consensus_members_apply_bytes(struct hf_consensus *c, bool *is_complete)
+{
+    (void)c;
+    *is_complete = true;
+    return 0;
+}
+
 uint64_t hf_consensus_leader(const struct hf_consensus *c)
 {
     return c->leader;

@@ -4,6 +4,7 @@
 #include "suites.h"
 
 #include "base/mem.h"
+#include "command/budget.h"
 #include "propose/gather.h"
 #include "propose/propose.h"
 
@@ -315,6 +316,20 @@ START_TEST(test_further_commits_do_not_prolong_the_wait)
         hf_gather_committed(&g, 100, 1, 4000000, now_ns);
         ck_assert_uint_eq(hf_gather_wait_ms(&g, &(struct hf_gathered){1, 100, 1}, now_ns), i < 2);
     }
+}
+END_TEST
+
+START_TEST(test_demands_of_an_entry_are_bounded)
+{
+    begin();
+    lead(1);
+    plan.demand.bytes = HF_ENTRY_WEIGHT_MAX / 2;
+    for (int i = 0; i < 4; i++)
+        must_ask(&asked[i]);
+    plan.demand.bytes = 0;
+    test_env_turn(&te);
+    ck_assert_uint_eq(header_at(1).count, 2);
+    end();
 }
 END_TEST
 
@@ -1006,6 +1021,7 @@ Suite *propose_suite(void)
     tcase_add_test(t, test_further_commits_do_not_prolong_the_wait);
     tcase_add_loop_test(t, test_the_next_entry_waits_a_moment_for_the_clients_that_were_answered, 0, 13);
     tcase_add_test(t, test_entry_size_is_bounded);
+    tcase_add_test(t, test_demands_of_an_entry_are_bounded);
     tcase_add_test(t, test_queue_is_bounded);
     tcase_add_test(t, test_overwritten_entry_is_refused);
     tcase_add_test(t, test_same_index_in_two_reigns);
