@@ -198,4 +198,4 @@ def test_shards():
 
 if __name__ == "__main__":
     run_tests([test_snapshots_and_refusals, test_resynchronizations, test_a_failover_to_the_tool_is_aborted,
-               test_shards])
+               test_shards, test_large_deletions_are_sent_in_parts])

@@ -11,10 +11,12 @@ import signal
 import subprocess
 
 from archives import Directory, status
+from clusters import cap
 from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, Cluster, at, need_crash_points, run_tests, tool, wait_for
 from releases import LAST_LEVEL, NEW_LEVEL, level, old_server, old_tool
 from replies import outcome, rows
 from shards import Machines, Sharded
+from stored import cluster_here, unpacked
 from tenant_data import KEYS, OPTIONS, Tenant
 from tenant_sample import Sample
 from tenants import name_in, password_of
@@ -367,6 +369,22 @@ def test_a_large_deletion_is_refused_during_the_hold_also_on_its_way_to_an_old_l
         assert c.leader() is new
         assert outcome(old, "DEL", *range(10000)).endswith("send it in smaller parts")
         assert old.call("DEL", *range(1000)) == 1 and levels(c) == [LAST_LEVEL] * 2
+
+
+def test_a_large_deletion_is_refused_under_the_waiver_of_apply_memory():
+    with unpacked("0.2.0/obsolete"):
+        c = cluster_here(1)
+        node = c.nodes[0]
+        node.binary = old_server()
+        cap(node, 200)
+        with c:
+            run_old(*FINALIZE, *at(node))
+            assert node.stop() == 0
+            node.binary = HOLDFASTD
+            node.start().wait_ready()
+            assert level(node) == LAST_LEVEL and node.info("stats")["apply_memory"] == "0"
+            assert outcome(node, "DEL", *range(150000)).endswith("send it in smaller parts")
+            assert node.call("DEL", "key:0", *range(20000)) == 1
 
 
 def test_a_new_cluster_needs_no_command():

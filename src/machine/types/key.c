@@ -39,8 +39,11 @@ static void apply_del(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_r
     for (uint32_t i = 0; i < n && !all.failed; i++)
         (void)hf_read_slice(&all);
     hf_apply_payload_end(&all, "del");
-    for (uint32_t i = 0; i < n; i++)
+    for (uint32_t i = 1; i <= n; i++) {
         n_deleted += hf_store_del(cx->store, hf_read_slice(in));
+        if (i % 4096 == 0) /* otherwise the changes would be in memory twice; UNLINK has the same events */
+            hf_feed_changes(cx->feed, cx->store, HF_OP_DEL, hf_slice(NULL, 0));
+    }
     hf_reply_int(out, n_deleted);
 }
 
