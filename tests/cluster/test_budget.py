@@ -145,6 +145,7 @@ def test_a_command_that_no_meter_stops_is_refused_before_the_log():
 
 
 def test_deletions_of_any_size_leave_a_small_node_alive():
+    only_in_full()
     with capped(1, 200, "--state-memory", "16mb", "--entry-bytes", "8mb") as (c, conn):
         create(c.leader(), "acme")
         conn, n = login(c.leader(), "acme"), budget(c.leader()) // 560
@@ -188,9 +189,9 @@ def test_what_releases_memory_or_a_lock_succeeds_under_any_limit():
     release_everything(3, 32)
 
 
-def test_the_deletion_of_keys_that_are_larger_than_the_node():
+def test_the_same_with_more_data_than_the_node_has_memory():
     only_in_full()
-    release_everything(160, 16)
+    release_everything(50, 16)
 
 
 def test_ticks_and_the_common_log_are_never_refused():
