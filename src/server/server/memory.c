@@ -18,10 +18,12 @@
  * three times on its way, and its chunks do not fit into the gaps of small rows. Evicting those gives no pages back. */
 #define WITHOUT_RESERVE_BYTES (1024 * MIB)
 #define RESERVE_BYTES         (256 * MIB)
-#define DIVIDED_BYTES_MIN     (16 * MIB) /* of the default state-memory of one of several processes */
-#define REPLIES_BYTES_MIN     (64 * MIB) /* a low maxmemory-clients must not discard the usual replies of writes */
-#define MAPPED_BYTES_MIN      (4 * MIB)  /* above the usual entries, messages and pieces of redo files */
-#define UNTRIMMED_BLOCKS_MAX  8          /* of that size, free at the end of a heap */
+#define DIVIDED_BYTES_MIN     (16 * MIB)  /* of the default state-memory of one of several processes */
+#define REPLIES_BYTES_MIN     (64 * MIB)  /* a low maxmemory-clients must not discard the usual replies of writes */
+#define MAPPED_BYTES_MIN      (4 * MIB)   /* above the usual entries, messages and pieces of redo files */
+#define ARENA_SHARE_BYTES     (512 * MIB) /* of RLIMIT_DATA, for each heap of malloc, which can keep 64 MiB */
+#define ARENAS_MAX            64
+#define UNTRIMMED_BLOCKS_MAX  8 /* of that size, free at the end of a heap */
 
 static void *library_malloc(size_t size, const char *file, int line)
 {
@@ -51,7 +53,11 @@ void hf_memory_setup(void)
 {
 #ifdef M_MMAP_THRESHOLD
     int mapped_bytes = (int)hf_min_u64(hf_memory_there(1) / 1024, MAPPED_BYTES_MIN);
+    struct rlimit data;
 
+    /* RLIMIT_DATA also counts the pages that a thread's heap has returned to the system. */
+    if (getrlimit(RLIMIT_DATA, &data) == 0 && data.rlim_cur / ARENA_SHARE_BYTES < ARENAS_MAX)
+        mallopt(M_ARENA_MAX, (int)(data.rlim_cur / ARENA_SHARE_BYTES) + 1);
     mallopt(M_MMAP_THRESHOLD, mapped_bytes);
     mallopt(M_TRIM_THRESHOLD, UNTRIMMED_BLOCKS_MAX * mapped_bytes);
 #endif

@@ -578,6 +578,7 @@ static void open_tables(struct hf_replica *node)
                                     .proposer = node->proposer,
                                     .dispatcher = node->dispatcher,
                                     .rights = node->rights,
+                                    .holders = node->config.dispatch.holders,
                                     .stats = node->stats,
                                     .temp_dir = node->dir,
                                     .node_id = node->config.consensus.node_id,

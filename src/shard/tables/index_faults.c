@@ -182,7 +182,7 @@ static void start_scan(struct hf_timer *timer)
         return;
     }
     scan = hf_calloc(1, sizeof *scan);
-    scan->job = (struct hf_job){.data = scan, .run = run_scan, .done = on_scanned};
+    scan->job = (struct hf_job){.data = scan, .run = run_scan, .done = on_scanned, .payer = HF_PAYER_NODE};
     scan->all = all;
     scan->pages = hf_state_pages(all->parts.state);
     scan->term = all->term;

@@ -19,6 +19,8 @@ void hf_open_set(struct hf_sql_writer *s, struct hf_open_transaction open)
         hf_rights_hold(open.owner);
     if (s->open.owner != NULL)
         hf_rights_release(s->open.owner);
+    if (s->connection != NULL)
+        s->connection->holder.is_ended = false;
     s->open = open;
     hf_gauge_set(s->all->open_gauge, (int64_t)s->all->open.total);
 }
@@ -69,12 +71,23 @@ static bool defer(struct hf_sql_writer *s)
         return false;
     renew_snapshot(s);
     if (open->snapshot == NULL ||
-        !hf_readers_adopt(s->all->readers, &(struct hf_deferral){open->lane, open->user, open->id, open->turn,
-                                                                 s->realm.id, s->shown, s->job.engine, open->snapshot}))
+        !hf_readers_adopt(s->all->readers,
+                          &(struct hf_deferral){open->lane, open->owner, open->user, open->id, open->turn, s->realm.id,
+                                                s->shown, s->job.engine, open->snapshot}))
         return false;
     hf_counter_add(s->all->deferrals_total, 1);
     hf_open_end(s);
     return true;
+}
+
+/* Its next request fails with the message. */
+static void abort_open(struct hf_sql_writer *s, const char *limit, const char *message, uint64_t now_ms)
+{
+    HF_LOG_WARN("sql", "an open transaction was rolled back", "limit=%s age_ms=%" PRIu64, limit,
+                now_ms - s->open.began_ms);
+    s->all->expired[s->all->n_expired % HF_EXPIRED_MAX].id = s->open.id;
+    s->all->expired[s->all->n_expired++ % HF_EXPIRED_MAX].message = message;
+    hf_open_end(s);
 }
 
 void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms)
@@ -84,20 +97,22 @@ void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms)
     /* The limit protects other writers. Without them, a dump of any size can be loaded. */
     bool is_too_old = s->waiting != NULL && now_ms - open->began_ms >= s->all->limits->transaction_ms;
 
+    if (open->is_idle && s->connection != NULL && s->connection->holder.is_ended) {
+        abort_open(s, "memory", HF_SQL_ENDED_FOR_MEMORY, now_ms);
+        return;
+    }
     if (open->keep_ms != 0 && (has_idled || (s->waiting != NULL && now_ms - open->began_ms >= open->keep_ms)))
         hf_open_end(s);
     if (!open->is_idle || ((has_idled || is_too_old || open->is_read_only || s->all->limits->defers) && defer(s)) ||
         (!has_idled && !is_too_old))
         return;
-    HF_LOG_WARN("sql", "an open transaction was rolled back", "limit=%s age_ms=%" PRIu64,
-                has_idled ? "sql-idle-timeout" : "sql-transaction-timeout", now_ms - open->began_ms);
     hf_counter_add(s->all->timeouts_total, 1);
-    s->all->expired[s->all->n_expired % HF_EXPIRED_MAX].id = open->id;
-    s->all->expired[s->all->n_expired++ % HF_EXPIRED_MAX].message =
-        has_idled ? "the transaction was rolled back because it was idle for longer than sql-idle-timeout"
-                  : "the transaction was rolled back because it was open for longer than sql-transaction-timeout "
-                    "and another write was waiting";
-    hf_open_end(s);
+    abort_open(s, has_idled ? "sql-idle-timeout" : "sql-transaction-timeout",
+               has_idled
+                   ? "the transaction was rolled back because it was idle for longer than sql-idle-timeout"
+                   : "the transaction was rolled back because it was open for longer than sql-transaction-timeout "
+                     "and another write was waiting",
+               now_ms);
 }
 
 const char *hf_open_timeout(const struct hf_sql_writer *s, const struct hf_sql_stream *stream)

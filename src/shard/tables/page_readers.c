@@ -298,6 +298,7 @@ static void start_jobs(struct hf_page_readers *r, struct page_pool *pool)
         t->pool = pool;
         t->client = queued_client(hf_fair_choose(&pool->queue));
         t->job = (struct hf_job){.data = t, .run = run_on_thread, .done = on_thread_done};
+        t->job.payer = hf_lane_payer(t->client->lane);
         hf_fair_remove(&pool->queue, &t->client->in_queue);
         hf_fair_end_turn(&pool->queue, hf_tables_user_of(t->client->req));
         r->env->executor_submit(r->env, t->executor, &t->job);

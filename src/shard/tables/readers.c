@@ -29,7 +29,7 @@
 #include "base/util.h"
 #include "dispatch/meter.h"
 #include "sql/sql.h"
-#include "tables/closer.h"
+#include "tables/connection.h"
 #include "tables/migrations.h"
 #include "tables/probe.h"
 #include "tables/read_job.h"
@@ -45,6 +45,7 @@
 /* Parsing a longer request can take longer than SHORT_NS, and cannot be stopped. */
 #define SHORT_REQUEST_BYTES_MAX (64u << 10)
 #define SPARE_ENGINES_MAX       64u
+#define SPARE_PARTS             8u /* the spare engines may have this fraction of sql-total-memory */
 #define SPARE_ENGINE_MS         60000u
 /* With more open transactions, their connections keep no caches between requests. */
 #define CACHING_TRANSACTIONS_MAX 4u
@@ -70,7 +71,7 @@ struct line {
 };
 
 struct spare {
-    struct hf_engine *engine;
+    struct hf_sql_connection *connection;
     uint32_t database; /* key_of its name */
     uint64_t since_ms;
 };
@@ -80,7 +81,7 @@ struct transaction {
     uint64_t id, turn, began_ms, used_ms;
     uint64_t user, realm;
     struct hf_buf user_name, database;
-    struct hf_engine *engine;
+    struct hf_sql_connection *connection;
     struct hf_pages_snapshot *snapshot;
     const struct hf_lane *lane; /* of its last request */
     struct hf_buf reads;        /* hf_read_job.reads of its next request */
@@ -97,7 +98,7 @@ struct reader {
     struct hf_job job;
     struct hf_read_job work;
     struct transaction *transaction; /* that the job continues */
-    struct hf_engine *surplus;       /* to be freed on the thread */
+    struct hf_sql_connection *connection;
     enum query_tier tier;
     uint32_t database; /* key_of its name */
     uint64_t started_ms;
@@ -118,9 +119,10 @@ struct hf_readers {
     struct hf_fair_queue queues[N_TIERS];
     struct reader *quick[HF_SQL_READERS_MAX], *slow[HF_SQL_READERS_MAX];
     uint64_t n_jobs;
-    struct hf_tally unbounded; /* jobs without a budget */
-    struct spare *spare;       /* the latest last */
-    size_t n_spare, spare_cap;
+    struct hf_tally unbounded;             /* jobs without a budget */
+    struct spare spare[SPARE_ENGINES_MAX]; /* the latest last */
+    size_t n_spare;
+    uint64_t spare_bytes;
     struct hf_timer spare_timer;
     struct hf_worker closer;
     struct transaction *transactions; /* the newest first */
@@ -291,36 +293,34 @@ static bool check_wanted(struct hf_readers *r, struct hf_fair_queue *queue, stru
 
 /* ---- engines and transactions ------------------------------------------------------------------------- */
 
-static uint64_t engine_monotonic_ms(void *data)
-{
-    struct hf_env *env = data;
-
-    return env->boot_ms(env);
-}
-
 static uint32_t key_of(uint64_t realm, struct hf_slice database)
 {
     return hf_crc32c((uint32_t)(realm ^ realm >> 32), database.ptr, database.len);
 }
 
-static struct hf_engine *take_spare(struct hf_readers *r, size_t i)
+static struct hf_sql_connection *take_spare(struct hf_readers *r, size_t i)
 {
-    struct hf_engine *engine = r->spare[i].engine;
+    struct hf_sql_connection *c = r->spare[i].connection;
 
     memmove(r->spare + i, r->spare + i + 1, (--r->n_spare - i) * sizeof *r->spare);
+    r->spare_bytes -= c->idle_bytes;
     hf_gauge_set(r->spare_gauge, (int64_t)r->n_spare);
-    return engine;
+    return c;
 }
 
-static struct hf_engine *take_engine(struct hf_readers *r, uint32_t database)
+static struct hf_sql_connection *take_connection(struct hf_readers *r, uint32_t database)
 {
     for (size_t i = r->n_spare; i > 0; i--)
         if (r->spare[i - 1].database == database)
             return take_spare(r, i - 1);
-    if (r->n_spare >= SPARE_ENGINES_MAX)
+    if (r->n_spare == SPARE_ENGINES_MAX)
         return take_spare(r, 0);
-    return hf_engine_new(&(struct hf_engine_config){
-        .fs = r->env->fs, .temp_dir = r->config.temp_dir, .monotonic_ms = engine_monotonic_ms, .data = r->env});
+    return hf_sql_connection_new(r->env, r->config.holders, r->config.temp_dir, false);
+}
+
+static void close_oldest_spare(struct hf_readers *r)
+{
+    hf_sql_connection_close(take_spare(r, 0), r->env, &r->closer);
 }
 
 static void keep_spare_timer(struct hf_readers *r)
@@ -335,17 +335,20 @@ static void expire_spares(struct hf_timer *timer)
     struct hf_readers *r = timer->data;
 
     while (r->n_spare > 0 && now_ms(r) - r->spare[0].since_ms >= SPARE_ENGINE_MS)
-        hf_closer_free_engine(r->env, &r->closer, take_spare(r, 0));
+        close_oldest_spare(r);
     keep_spare_timer(r);
 }
 
-static void put_back(struct hf_readers *r, struct hf_engine *engine, uint32_t database)
+/* The latest one remains whatever its size, or each query would parse a large schema again. */
+static void put_back(struct hf_readers *r, struct hf_sql_connection *c, uint32_t database)
 {
-    if (r->n_spare == r->spare_cap) {
-        r->spare_cap = 2 * r->spare_cap + 8;
-        r->spare = hf_realloc(r->spare, r->spare_cap * sizeof *r->spare);
-    }
-    r->spare[r->n_spare++] = (struct spare){engine, database, now_ms(r)};
+    uint64_t bytes_max = r->config.limits->total_bytes / SPARE_PARTS;
+
+    hf_sql_connection_rest(c);
+    r->spare_bytes += c->idle_bytes;
+    while (r->n_spare == SPARE_ENGINES_MAX || (r->n_spare > 0 && bytes_max != 0 && r->spare_bytes > bytes_max))
+        close_oldest_spare(r);
+    r->spare[r->n_spare++] = (struct spare){c, database, now_ms(r)};
     hf_gauge_set(r->spare_gauge, (int64_t)r->n_spare);
     keep_spare_timer(r);
 }
@@ -388,13 +391,13 @@ static const char *find_timeout(const struct hf_readers *r, uint64_t id)
 }
 
 static struct transaction *add_transaction(struct hf_readers *r, uint64_t user, uint64_t id, struct hf_slice database,
-                                           struct hf_engine *engine)
+                                           struct hf_sql_connection *connection)
 {
     struct transaction *t = hf_calloc(1, sizeof *t);
 
     t->user = user;
     t->id = id;
-    t->engine = engine;
+    t->connection = connection;
     hf_buf_put(&t->database, database.ptr, database.len);
     t->next = r->transactions;
     r->transactions = t;
@@ -416,14 +419,14 @@ static void note_deferral(struct transaction *t, const struct hf_engine *engine)
     t->is_deferred = hf_engine_deferral(engine) != HF_ENGINE_NOT_DEFERRABLE;
     t->is_unread = hf_engine_deferral(engine) == HF_ENGINE_HAS_NOT_READ;
     hf_buf_free(&t->reads);
-    if (t->is_unread || engine != t->engine)
+    if (t->is_unread || engine != t->connection->engine)
         (void)hf_engine_save_reads(engine, t->snapshot->state.sum, &t->reads);
 }
 
 /* Returns false if the engine no longer has them. */
 static bool save_reads(struct transaction *t)
 {
-    return t->reads.len != 0 || hf_engine_save_reads(t->engine, t->snapshot->state.sum, &t->reads);
+    return t->reads.len != 0 || hf_engine_save_reads(t->connection->engine, t->snapshot->state.sum, &t->reads);
 }
 
 /* After a job that has left the transaction open. */
@@ -433,7 +436,7 @@ static void keep_transaction(struct hf_readers *r, struct transaction *t, const 
     t->used_ms = now_ms(r);
     if (work->continued == NULL || work->has_left_continued)
         set_snapshot(r, t, work->snapshot);
-    note_deferral(t, t->engine);
+    note_deferral(t, work->engine);
 }
 
 static void end_transaction(struct hf_readers *r, struct transaction *t)
@@ -445,7 +448,7 @@ static void end_transaction(struct hf_readers *r, struct transaction *t)
     *at = t->next;
     hf_tally_add(&r->open, t->user, -1);
     hf_gauge_set(r->transactions_gauge, (int64_t)r->open.total);
-    put_back(r, t->engine, key_of(t->realm, hf_buf_slice(&t->database)));
+    put_back(r, t->connection, key_of(t->realm, hf_buf_slice(&t->database)));
     hf_pages_release(t->snapshot);
     hf_buf_free(&t->user_name);
     hf_buf_free(&t->database);
@@ -623,12 +626,20 @@ static bool changes_migration(const struct reader *reader, const struct hf_query
                q->req->user, q->pragma, hf_propose_cluster_clock(config->proposer, &term));
 }
 
-/* Returns false if it has ended the request instead, because this node has too many transactions. */
+/* Returns false if it has ended the request instead, because this node has too many transactions or too little memory.
+ * The requests of a burst have all passed dispatch before their engines grow. */
 static bool admit_opener(struct reader *reader, const struct hf_query *q)
 {
     struct hf_readers *r = reader->r;
     struct hf_slice user = user_of(q->req);
 
+    hf_sql_connection_serve(reader->connection, q->req->user);
+    if (reader->transaction == NULL && !hf_holder_may_read(&reader->connection->holder)) {
+        refuse_first(r, q->owner,
+                     "OVERLOADED the transaction was not begun, because the clients of this user hold too much of the "
+                     "node's memory");
+        return false;
+    }
     if (reader->transaction == NULL && !make_room(r, q->user)) {
         if (hf_engine_deferral(reader->work.engine) != HF_ENGINE_NOT_DEFERRABLE)
             end_first(r, q->owner, HF_SQL_READ_NEEDS_WRITER);
@@ -637,7 +648,7 @@ static bool admit_opener(struct reader *reader, const struct hf_query *q)
         return false;
     }
     if (reader->transaction == NULL)
-        reader->transaction = add_transaction(r, q->user, reader->work.id, database_of(q->req), reader->work.engine);
+        reader->transaction = add_transaction(r, q->user, reader->work.id, database_of(q->req), reader->connection);
     reader->transaction->realm = reader->work.realm;
     reader->transaction->lane = q->req->lane;
     reader->transaction->user_name.len = 0;
@@ -663,6 +674,7 @@ static bool deliver(struct reader *reader, struct hf_query *q)
     if (reader->is_ahead && have_rights_changed(q))
         return false;
     if (q->end == HF_QUERY_NEEDS_WRITER || (q->req->writer != NULL && changes_migration(reader, q))) {
+        hf_payer_take_over(hf_lane_payer(q->req->lane), q->resumed.data);
         if (q->resumed.len != 0)
             hf_dispatch_replace_pipeline(q->req, &q->resumed);
         end_first(r, line, HF_SQL_READ_NEEDS_WRITER);
@@ -675,6 +687,7 @@ static bool deliver(struct reader *reader, struct hf_query *q)
     if (q == reader->work.opener && !admit_opener(reader, q))
         return true;
     hf_histogram_record(r->duration_us, q->duration_ns / 1000);
+    hf_payer_take_over(hf_lane_payer(q->req->lane), q->reply.buf.data);
     q->req->reply = q->reply;
     q->req->index = reader->work.snapshot->index;
     q->reply = (struct hf_reply){0};
@@ -752,8 +765,9 @@ static void finish_job(struct reader *reader)
         q = finish_line(reader, q);
     if (reader->tier != TIER_SHORT) /* a SHORT job serves many users */
         hf_fair_charge(&r->queues[reader->tier], work->queries[0].user, work->queries[0].duration_ns);
+    reader->connection->awaits_client = true;
     if (reader->transaction == NULL)
-        put_back(r, work->engine, reader->database);
+        put_back(r, reader->connection, reader->database);
     else if (stays_open)
         keep_transaction(r, reader->transaction, work);
     else if (!runs_again || !save_reads(reader->transaction))
@@ -775,11 +789,7 @@ static void on_job_done(struct hf_job *job)
 
 static void run_job(struct hf_job *job)
 {
-    struct reader *reader = job->data;
-
-    if (reader->surplus != NULL)
-        hf_engine_free(reader->surplus);
-    hf_read_job_run(&reader->work);
+    hf_read_job_run(&((struct reader *)job->data)->work);
 }
 
 static uint32_t quick_max(const struct hf_readers *r)
@@ -900,6 +910,10 @@ static void continue_transaction(struct reader *reader)
         work->timeout = find_timeout(reader->r, pipeline.stream.id);
         return;
     }
+    if (t->connection->holder.is_ended) {
+        abort_transaction(reader->r, t, work->timeout = HF_SQL_ENDED_FOR_MEMORY);
+        return;
+    }
     if (t->is_void) {
         end_transaction(reader->r, t);
         return;
@@ -910,7 +924,6 @@ static void continue_transaction(struct reader *reader)
     t->is_running = true;
     reader->transaction = t;
     work->is_deferred = t->is_deferred;
-    work->engine = t->engine;
     work->continued = t->snapshot;
     work->id = t->id;
     work->reads = hf_buf_slice(&t->reads);
@@ -963,9 +976,11 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
     if (work->n == 1)
         continue_transaction(reader);
     reader->database = key_of(work->realm, work->database);
-    if (work->engine == NULL)
-        work->engine = take_engine(r, reader->database);
-    reader->surplus = r->n_spare > SPARE_ENGINES_MAX ? take_spare(r, 0) : NULL;
+    reader->connection =
+        reader->transaction != NULL ? reader->transaction->connection : take_connection(r, reader->database);
+    hf_sql_connection_serve(reader->connection, work->queries[0].req->user);
+    work->engine = reader->connection->engine;
+    reader->job.payer = reader->connection->payer;
     reader->is_busy = true;
     reader->is_ahead = work->snapshot->index > hf_state_applied_index(r->config.state) || work->realm != 0 ||
                        !hf_pages_is_default(work->database);
@@ -1088,6 +1103,10 @@ static void expire_transaction(struct hf_readers *r, struct transaction *t)
     uint64_t now = now_ms(r);
     bool has_idled = !t->is_deferred && now - t->used_ms >= r->config.limits->idle_ms && !waits_for_thread(r, t);
 
+    if (t->connection->holder.is_ended) {
+        abort_transaction(r, t, HF_SQL_ENDED_FOR_MEMORY);
+        return;
+    }
     if (t->is_running || (!has_idled && now - t->began_ms < r->config.limits->transaction_ms))
         return;
     hf_counter_add(r->timeouts_total, 1);
@@ -1210,7 +1229,9 @@ bool hf_readers_adopt(struct hf_readers *r, const struct hf_deferral *deferral)
     if (r->is_stopped || !make_room(r, deferral->user))
         return false;
     t = add_transaction(r, deferral->user, deferral->id, deferral->database,
-                        take_engine(r, key_of(deferral->realm, deferral->database)));
+                        take_connection(r, key_of(deferral->realm, deferral->database)));
+    hf_sql_connection_serve(t->connection, deferral->owner);
+    t->connection->awaits_client = true;
     t->realm = deferral->realm;
     t->turn = deferral->turn;
     t->lane = deferral->lane;
@@ -1279,7 +1300,7 @@ void hf_readers_stop(struct hf_readers *r)
     while (r->transactions != NULL)
         end_transaction(r, r->transactions);
     while (r->n_spare > 0)
-        hf_engine_free(take_spare(r, r->n_spare - 1));
+        close_oldest_spare(r);
     hf_worker_close(&r->closer);
 }
 
@@ -1289,6 +1310,5 @@ void hf_readers_close(struct hf_readers *r)
         hf_fair_free(&r->queues[tier]);
     hf_table_free(&r->lines);
     hf_realm_probe_free(&r->probe);
-    hf_free(r->spare);
     hf_free(r);
 }

@@ -19,6 +19,7 @@ struct hf_readers_config {
     struct hf_state *state;
     struct hf_proposer *proposer;
     struct hf_versions *versions;
+    struct hf_holders *holders; /* may be NULL */
     struct hf_stats *stats;
     const struct hf_sql_limits *limits; /* may change at any time */
     const char *temp_dir;
@@ -47,6 +48,7 @@ bool hf_readers_has_deferred(const struct hf_readers *r, const struct hf_lane *l
 /* An idle transaction of a writer. */
 struct hf_deferral {
     const struct hf_lane *lane;
+    const struct hf_rights_user *owner;
     uint64_t user, id, turn, realm;
     struct hf_slice database;
     const struct hf_engine *engine;     /* in which it is open and deferrable */

@@ -75,6 +75,7 @@ struct hf_tables *hf_tables_open(const struct hf_tables_parts *parts, const stru
                                                              .state = parts->state,
                                                              .proposer = parts->proposer,
                                                              .versions = t->versions,
+                                                             .holders = parts->holders,
                                                              .stats = parts->stats,
                                                              .limits = &t->limits,
                                                              .temp_dir = parts->temp_dir,

@@ -13,6 +13,7 @@
  *   nested.c      statements inside MULTI, HF.TXN, HF.ONCE and HF.FENCED
  *   versions.c    the check of a new schema by the member with the oldest SQLite
  *   index_faults.c  the report of duplicates, and of indexes that cannot be rebuilt
+ *   connection.c  the account of an engine's memory
  *   readers.c     requests that only read, on any node
  *   read_job.c    the work of their threads
  *   page_readers.c  the snapshots and reads of SQL.PAGES, on any node; page_job.c builds their replies */
@@ -33,7 +34,8 @@ struct hf_tables_parts {
     struct hf_state *state;
     struct hf_proposer *proposer;
     struct hf_dispatcher *dispatcher;
-    struct hf_rights *rights; /* may be NULL */
+    struct hf_rights *rights;   /* may be NULL */
+    struct hf_holders *holders; /* may be NULL */
     struct hf_stats *stats;
     const char *temp_dir;
     uint64_t node_id;

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/names.h"
+#include "base/payer.h"
 #include "base/sqlite_version.h"
 #include "base/worker.h"
 #include "engine/schema.h"
@@ -123,6 +124,7 @@ static void start_parse(struct hf_versions *v, uint64_t member, uint64_t id, str
     if (v->parse.id != 0)
         return;
     v->parse = (struct parse){.job = {.data = v, .run = run_parse, .done = on_parsed}, .member = member, .id = id};
+    v->parse.job.payer = HF_PAYER_NODE;
     hf_buf_put(&v->parse.schemas, schemas.ptr, schemas.len);
     hf_worker_submit(v->env, &v->worker, &v->parse.job);
 }

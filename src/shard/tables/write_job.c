@@ -444,7 +444,7 @@ void hf_write_job_run(struct hf_write_job *job)
     }
     if (job->shrinks)
         hf_engine_shrink(job->engine);
-    job->kept_bytes = hf_engine_trim(job->engine);
+    hf_engine_trim(job->engine);
     job->overlay_bytes = job->n == 0 ? 0 : hf_engine_overlay_bytes(job->engine);
     hf_buf_free(&results);
 }

@@ -116,8 +116,7 @@ struct hf_write_job {
     atomic_uint pulse;      /* advances while the thread makes progress */
     /* out */
     uint64_t overlay_bytes;
-    uint64_t kept_bytes; /* hf_engine_trim */
-    uint64_t last_user;  /* of the last request that has run, in this job or an earlier one */
+    uint64_t last_user; /* of the last request that has run, in this job or an earlier one */
     /* private */
     struct hf_write_request *running;
     uint64_t verified_term, verified_change; /* in which the engine last verified indexes */

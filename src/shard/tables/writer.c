@@ -542,6 +542,8 @@ static void collect(struct hf_sql_writer *s, bool is_done)
                               result->plan.payload.len + (uint64_t)result->n_ahead * HF_PAGE_SIZE);
         if (result->is_conditional && !result->is_refused && result->error == 0)
             nested_meter_rows(w->req, result->plan.op, hf_buf_slice(&result->plan.payload));
+        hf_payer_take_over(hf_lane_payer(w->req->lane), result->plan.payload.data);
+        hf_payer_take_over(hf_lane_payer(w->req->lane), result->reply.buf.data);
         w->stage = HF_WRITE_RAN;
         w->held_bytes = result->plan.payload.len + result->reply.buf.len;
         s->held_bytes += w->held_bytes;
@@ -554,6 +556,7 @@ static void collect(struct hf_sql_writer *s, bool is_done)
 
 void hf_sql_writer_submit(struct hf_sql_writer *s, struct hf_job *job)
 {
+    job->payer = job != &s->lookup.job ? s->connection->payer : HF_PAYER_NODE;
     s->is_busy = true;
     s->pulse_ms = hf_sql_writer_now_ms(s);
     s->all->parts.env->executor_submit(s->all->parts.env, s->thread, job);
@@ -566,10 +569,12 @@ static void run_job(struct hf_job *job)
 
 void hf_sql_writer_note_user(struct hf_sql_writer *s)
 {
-    hf_tally_add(&s->all->kept, s->job.last_user, (int64_t)s->job.kept_bytes);
+    uint64_t bytes = s->connection != NULL ? hf_payer_bytes(s->connection->payer) : 0;
+
+    hf_tally_add(&s->all->kept, s->job.last_user, (int64_t)bytes);
     hf_tally_add(&s->all->kept, s->last_user, -(int64_t)s->kept_bytes);
     s->last_user = s->job.last_user;
-    s->kept_bytes = s->job.kept_bytes;
+    s->kept_bytes = bytes;
 }
 
 static void on_job_done(struct hf_job *job)
@@ -593,21 +598,6 @@ static void on_job_done(struct hf_job *job)
     s->is_busy = false;
     hf_sql_writer_return_thread(s);
     hf_sql_writer_wake(s);
-}
-
-static uint64_t monotonic_ms(void *data)
-{
-    struct hf_env *env = data;
-
-    return env->boot_ms(env);
-}
-
-static struct hf_engine *new_engine(const struct hf_sql_writers *all)
-{
-    struct hf_env *env = all->parts.env;
-
-    return hf_engine_new(&(struct hf_engine_config){
-        .is_writer = true, .fs = env->fs, .temp_dir = all->parts.temp_dir, .monotonic_ms = monotonic_ms, .data = env});
 }
 
 static bool prepare_thread(struct hf_sql_writer *s)
@@ -779,8 +769,9 @@ static void start_job(struct hf_sql_writer *s)
         return;
     }
     s->realm.n_probed = 0;
-    if (job->engine == NULL)
-        job->engine = new_engine(s->all);
+    if (s->connection == NULL)
+        s->connection = hf_sql_connection_new(job->env, s->all->parts.holders, s->all->parts.temp_dir, true);
+    job->engine = s->connection->engine;
     (void)hf_state_wall_offset(s->all->parts.state, &offset_ms);
     job->wall_ms = (uint64_t)(hf_propose_clock_ms(s->all->parts.proposer) + offset_ms);
     job->limits = *s->all->limits;
@@ -801,6 +792,19 @@ static void start_job(struct hf_sql_writer *s)
 }
 
 /* ---- steps and time limits ---------------------------------------------------------------------------- */
+
+/* The engine serves the open transaction, or else the request that it runs. Between those it keeps its owner. */
+static void note_owner(struct hf_sql_writer *s)
+{
+    const struct hf_write *w = s->n_collected < s->job.n ? write_of(s->job.requests[s->n_collected]) : NULL;
+    bool awaits_client = s->open.lane != NULL && s->open.is_idle;
+
+    if (s->connection == NULL || (awaits_client && s->connection->holder.is_ended))
+        return;
+    if (s->open.lane != NULL || (w != NULL && w->req != NULL))
+        hf_sql_connection_serve(s->connection, s->open.lane != NULL ? s->open.owner : w->req->user);
+    s->connection->awaits_client = awaits_client;
+}
 
 /* It may free the writer. */
 static void poll_or_rest(struct hf_sql_writer *s)
@@ -838,6 +842,7 @@ static void on_step(struct hf_task *task)
     hf_database_forget(s);
     if (!s->is_busy)
         hf_sql_writer_return_thread(s);
+    note_owner(s);
     poll_or_rest(s);
 }
 

@@ -6,6 +6,7 @@
 #include "base/shares.h"
 #include "base/table.h"
 #include "base/worker.h"
+#include "tables/connection.h"
 #include "tables/probe.h"
 #include "tables/readers.h"
 #include "tables/tables.h"
@@ -182,8 +183,9 @@ struct hf_sql_writer {
     struct hf_timer timer;
     uint64_t poll_ms; /* of the active timer */
 
-    uint64_t kept_bytes; /* the memory that its engine kept after the last job */
-    uint64_t last_user;  /* of the last request that a finished job has run */
+    struct hf_sql_connection *connection; /* has the engine of `job`; NULL before the first job */
+    uint64_t kept_bytes;                  /* the memory that its engine kept after the last job */
+    uint64_t last_user;                   /* of the last request that a finished job has run */
     uint64_t turn_began_ms;
 
     /* The database */
@@ -263,7 +265,7 @@ void hf_sql_writer_wake(struct hf_sql_writer *s);
 void hf_sql_writer_break(struct hf_sql_writer *s);
 /* Gives a job to s->thread. Its callback must clear is_busy. */
 void hf_sql_writer_submit(struct hf_sql_writer *s, struct hf_job *job);
-/* Takes over last_user and kept_bytes from the job. */
+/* Takes over last_user from the job, and measures kept_bytes. */
 void hf_sql_writer_note_user(struct hf_sql_writer *s);
 struct hf_page_room hf_sql_writer_page_room(const struct hf_sql_writer *s, struct hf_pages_snapshot *snapshot);
 /* Ends a write that has succeeded. Its reply is set, and `index` is that of its entry, or 0. */

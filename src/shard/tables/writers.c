@@ -6,7 +6,6 @@
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/ops.h"
-#include "tables/closer.h"
 #include "tables/writer.h"
 
 #define TRANSACTIONS_MAX 1024u
@@ -173,8 +172,8 @@ static void free_writer(struct hf_sql_writer *s)
     struct hf_env *env = all->parts.env;
 
     HF_ASSERT(hf_list_is_empty(&s->writes) && s->thread == NULL);
-    if (s->job.engine != NULL)
-        hf_closer_free_engine(env, &all->closer, s->job.engine);
+    if (s->connection != NULL)
+        hf_sql_connection_close(s->connection, env, &all->closer);
     activate(s);
     hf_list_remove(&all->active, &s->in_all);
     hf_table_remove(&all->by_name, &s->link);
@@ -220,6 +219,7 @@ void hf_sql_writer_rest(struct hf_sql_writer *s)
     hf_list_append(&all->idle, &s->in_all);
     all->n_idle++;
     s->is_idle = true;
+    hf_sql_connection_rest(s->connection);
     s->idle_since_ms = hf_sql_writer_now_ms(s);
     trim_idle(&all->idle_timer);
 }
@@ -352,7 +352,9 @@ void hf_sql_writers_stop(struct hf_sql_writers *all)
         s->thread = NULL;
         if (thread != NULL)
             env->executor_close(env, thread);
-        hf_engine_free(s->job.engine);
+        if (s->connection != NULL)
+            hf_sql_connection_close(s->connection, env, &all->closer);
+        s->connection = NULL;
         s->job.engine = NULL;
     }
     while (all->n_spare_threads != 0)

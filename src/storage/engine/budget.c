@@ -1,18 +1,25 @@
 /* budget.c: see budget.h. */
 #include "engine/budget.h"
 
+#include "base/payer.h"
 #include "base/shares.h"
 
+#include <malloc.h>
 #include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 #define STEP_BYTES (UINT64_C(1) << 20)
 /* Enough for the page cache and a sort, so that ordinary requests never wait. */
 #define UNCOUNTED_BYTES (UINT64_C(4) << 20)
 /* For one writer at a time. */
 #define WRITER_UNCOUNTED_BYTES (UINT64_C(20) << 20)
-#define RESULT_COPIES          2 /* the results and the reply */
-#define POLL_NS                2000000
+/* A request may grow by this much without asking whether the node has room. */
+#define SMALL_BYTES   (UINT64_C(1) << 20)
+#define RESULT_COPIES 2 /* the results and the reply */
+#define POLL_NS       2000000
 /* A user may have this multiple of what remains free in the shared part. */
 #define SHARE_FACTOR 3
 
@@ -116,11 +123,75 @@ static bool grant(struct budget *b, uint64_t bytes)
     return is_granted;
 }
 
+/* Returns 0 if it is unknown. */
+static uint64_t anonymous_bytes(void)
+{
+    FILE *f = fopen("/proc/self/statm", "re");
+    char line[128] = "", *at;
+    uint64_t resident;
+
+    if (f == NULL)
+        return 0;
+    (void)!fgets(line, sizeof line, f);
+    (void)fclose(f);
+    (void)strtoull(line, &at, 10);
+    resident = strtoull(at, &at, 10);
+    return (resident - strtoull(at, NULL, 10)) * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
+/* The heap of each thread keeps the peak of its statements. Returning that to the system delays all threads that
+ * allocate, so it is the last resort, at most once a second. */
+static bool fits_with_gaps(uint64_t more_bytes, uint64_t limit)
+{
+    static _Atomic time_t trimmed;
+    struct timespec now;
+
+    if (anonymous_bytes() + more_bytes <= limit)
+        return true;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+#ifdef __GLIBC__
+    if (atomic_exchange(&trimmed, now.tv_sec) != now.tv_sec)
+        (void)malloc_trim(0);
+#endif
+    return anonymous_bytes() + more_bytes <= limit;
+}
+
+/* A third of what the node does not need for itself remains for applying, and for the gaps of the allocator. */
+static bool has_room(const struct budget *b, uint64_t more_bytes)
+{
+    return b->node_bytes == 0 ||
+           (hf_mem_bytes() + more_bytes <= b->node_bytes / 3 * 2 + hf_payer_bytes(HF_PAYER_NODE) / 3 &&
+            fits_with_gaps(more_bytes, b->node_bytes - b->node_bytes / 8));
+}
+
+/* The charge comes first, so that commits on other threads see it. */
+bool budget_reserve(struct budget *b, uint64_t bytes)
+{
+    bytes = bytes > SMALL_BYTES && b->node_bytes != 0 ? bytes : 0;
+    if (bytes != b->reserved_bytes)
+        hf_payer_charge(hf_payer, (int64_t)(bytes - b->reserved_bytes));
+    b->reserved_bytes = bytes;
+    if (bytes == 0 || has_room(b, 0))
+        return true;
+    hf_payer_charge(hf_payer, -(int64_t)bytes);
+    b->reserved_bytes = 0;
+    return false;
+}
+
 static bool cover(struct budget *b, uint64_t statement_bytes, uint64_t result_bytes)
 {
     uint64_t all = statement_bytes + RESULT_COPIES * result_bytes;
-    uint64_t counted, rounded;
+    uint64_t before = b->statement_bytes + RESULT_COPIES * b->result_bytes, counted, rounded;
 
+    if (all > b->checked_bytes + SMALL_BYTES && b->refusal == BUDGET_NOT_REFUSED) {
+        if (!has_room(b, all > before ? all - before : 0)) {
+            b->refusal = BUDGET_SHORT;
+            return false;
+        }
+        b->checked_bytes = all;
+    } else if (all + 2 * SMALL_BYTES < b->checked_bytes || all == 0) {
+        b->checked_bytes = all;
+    }
     adjust_uncounted(b, all);
     counted = all > b->uncounted_bytes ? all - b->uncounted_bytes : 0;
     rounded = (counted + STEP_BYTES - 1) / STEP_BYTES * STEP_BYTES;
@@ -141,7 +212,10 @@ static bool cover(struct budget *b, uint64_t statement_bytes, uint64_t result_by
 
 bool budget_set_statement(struct budget *b, uint64_t bytes)
 {
-    return cover(b, bytes, b->result_bytes);
+    if (b->checked_bytes != 0 || bytes + RESULT_COPIES * b->result_bytes > SMALL_BYTES)
+        return cover(b, bytes, b->result_bytes);
+    b->statement_bytes = bytes; /* this is called for every allocation */
+    return true;
 }
 
 bool budget_set_results(struct budget *b, uint64_t bytes)

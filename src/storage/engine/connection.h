@@ -40,7 +40,6 @@ struct hf_engine {
     struct statement_cache cache;
     bool has_schema;
     uint32_t schema_cookie;
-    int schema_bytes; /* 0: not measured since the schema was loaded or changed */
     bool has_foreign_keys;
     enum hf_sql_recursion recursion; /* the default means that it is unknown */
     bool is_read_transaction;        /* the open transaction began with BEGIN TRANSACTION READONLY */

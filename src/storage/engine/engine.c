@@ -300,7 +300,6 @@ static int load_schema(struct hf_engine *e)
         rc = sqlite3_exec(e->db, e->config.is_writer ? WRITER_SETTINGS : READER_SETTINGS, NULL, NULL, NULL);
     e->has_schema = rc == SQLITE_OK;
     e->schema_cookie = cookie;
-    e->schema_bytes = 0;
     return rc;
 }
 
@@ -381,10 +380,11 @@ struct hf_engine *hf_engine_new(const struct hf_engine_config *config)
     e->space.dir = config->fs != NULL ? hf_strdup(config->temp_dir) : NULL;
     e->overlay.space = &e->space;
     e->commands = commands_new(&e->caller);
-    e->budget = (struct budget){.must_stop = on_memory_wait, .data = e};
+    e->budget = (struct budget){.must_stop = on_memory_wait, .data = e, .node_bytes = config->node_bytes};
     heap_init(&e->heap);
     e->vfs = (struct vfs){.overlay = &e->overlay,
                           .vacuum = &e->vacuum,
+                          .budget = &e->budget,
                           .config = &e->config,
                           .caller = &e->caller,
                           .poll = on_file_access,
@@ -533,10 +533,8 @@ int hf_engine_take(struct hf_engine *e, struct hf_engine_change *out)
         overlay_note_conditional(&e->overlay, out);
     if (e->patch.is_untaken)
         patch_take(e, out);
-    if (out->changes_schema) {
+    if (out->changes_schema)
         e->last_schema_change = out->number;
-        e->schema_bytes = 0;
-    }
     return 0;
 }
 
@@ -618,20 +616,11 @@ bool hf_engine_has_conflict(const struct hf_engine *e)
     return e->has_conflict;
 }
 
-uint64_t hf_engine_trim(struct hf_engine *e)
+void hf_engine_trim(struct hf_engine *e)
 {
-    uint64_t bytes;
-    int page_bytes = 0, highest;
-
     empty(&e->diffs);
     empty(&e->taken_commands);
-    bytes = hf_engine_overlay_bytes(e) + e->diffs.cap + e->taken_commands.cap;
-    if (e->db == NULL)
-        return bytes;
-    if (e->schema_bytes == 0) /* this visits the whole schema */
-        (void)sqlite3_db_status(e->db, SQLITE_DBSTATUS_SCHEMA_USED, &e->schema_bytes, &highest, 0);
-    (void)sqlite3_db_status(e->db, SQLITE_DBSTATUS_CACHE_USED, &page_bytes, &highest, 0);
-    return bytes + (uint64_t)page_bytes + e->cache.bytes + (uint64_t)e->schema_bytes;
+    (void)budget_reserve(&e->budget, 0);
 }
 
 bool hf_engine_wants_vacuum(const struct hf_engine *e)

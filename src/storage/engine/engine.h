@@ -23,6 +23,7 @@ struct hf_engine_config {
     bool is_writer;
     struct hf_fs *fs;     /* for temporary files; NULL keeps them in memory */
     const char *temp_dir; /* an existing directory; copied. A file is unlinked as soon as it is created */
+    uint64_t node_bytes;  /* large requests fail before the process's heap reaches this size; 0 = no limit */
     /* Both are called on the engine's thread. */
     uint64_t (*monotonic_ms)(void *data); /* NULL: statements have no time limit */
     uint64_t (*wall_ms)(void *data);      /* for `now`, unless the caller has a time */
@@ -205,9 +206,8 @@ bool hf_engine_is_unreadable(const struct hf_engine *e);
 const char *hf_engine_storage_error(const struct hf_engine *e, bool *lacks_space);
 /* The memory of the overlay. */
 uint64_t hf_engine_overlay_bytes(const struct hf_engine *e);
-/* Frees the large buffers of the last change. Returns the memory that the engine keeps for later requests: the overlay,
- * the remaining buffers, the cached pages and statements, and the schema. */
-uint64_t hf_engine_trim(struct hf_engine *e);
+/* Frees the large buffers of the last change, and the memory that the thread's payer has reserved for its copies. */
+void hf_engine_trim(struct hf_engine *e);
 
 /* ---- computed indexes (dialect/computed.h) ----------------------------------------------------------- */
 

@@ -523,6 +523,11 @@ bool overlay_is_small(struct overlay *o, uint64_t limit)
            l->state.n_pages - overlay_committed_size(o) <= SMALL_BYTES_MAX / HF_PAGE_SIZE;
 }
 
+uint64_t overlay_estimate(const struct overlay *o)
+{
+    return o->open != NULL ? o->open->measured + o->open->unmeasured : 0;
+}
+
 static void forget_free_leaves(struct overlay *o)
 {
     hf_buf_free(&o->free_leaves);

@@ -71,6 +71,8 @@ HF_MUST_CHECK int overlay_list_free(struct overlay *o, struct hf_buf *trunks, st
 /* Call it before each commit. Returns true if the differences of the next change, with the current transaction,
  * certainly have at most `limit` bytes, and have grown little since overlay_measure. It reads no page. */
 bool overlay_is_small(struct overlay *o, uint64_t limit);
+/* Returns the bound of those differences after overlay_is_small. */
+uint64_t overlay_estimate(const struct overlay *o);
 struct overlay_changes {
     uint64_t bytes, n_pages;
 };

@@ -93,6 +93,8 @@ static int fail_for_memory(struct run *r)
 
     if (budget->refusal == BUDGET_TIMED_OUT) {
         fail_interrupted(r);
+    } else if (budget->refusal == BUDGET_SHORT) {
+        fail(r, SQLITE_NOMEM, BUDGET_SHORT_TEXT);
     } else {
         fail(r, SQLITE_NOMEM, "the statement and the results need more than ");
         hf_buf_printf(&r->message, "%" PRIu64 " bytes, the share of one request in sql-total-memory",
@@ -924,10 +926,13 @@ enum hf_engine_status hf_engine_run(struct hf_engine *e, const struct hf_pipelin
         r.conflict = READS_CONFLICT("of a conflict with another write");
     reads_begin_run(e);
     e->vfs.message = NULL;
+    e->heap.budget = &e->budget; /* for the schema */
     rc = connection_enter(e);
+    e->heap.budget = NULL;
     e->is_unreadable = rc == SQLITE_CORRUPT && e->vfs.message == NULL && may_be_newer_syntax(e->db);
     if (rc != SQLITE_OK)
         fail_as_sqlite(&r, rc);
+    e->budget.refusal = BUDGET_NOT_REFUSED;
     if (!e->is_unreadable || e->config.is_writer) {
         hf_results_begin(results);
         if (rc == SQLITE_OK && r.is_aborted && transaction != HF_SQL_ABORTED && pipeline->reads.len != 0)

@@ -2,6 +2,7 @@
 #include "engine/vfs.h"
 
 #include "base/util.h"
+#include "engine/budget.h"
 #include "engine/relocate.h"
 #include "store/page_set.h"
 
@@ -231,6 +232,12 @@ static bool can_afford_move(const struct vfs *v, const struct relocation *r, str
             temp_has_room(v->overlay->space, bytes + v->overlay->pages * HF_PAGE_SIZE, 2 * bytes));
 }
 
+/* A change exists three times: as differences, in the plan and in the log. */
+static int reserve_copies(struct vfs *v, uint64_t bytes)
+{
+    return budget_reserve(v->budget, 3 * bytes) ? SQLITE_OK : fail(v, SQLITE_FULL, SQLITE_NOMEM, BUDGET_SHORT_TEXT);
+}
+
 /* This is the last moment at which a commit can fail: all its pages are written. */
 int vfs_prepare_commit(struct vfs *v, bool compacts)
 {
@@ -246,7 +253,7 @@ int vfs_prepare_commit(struct vfs *v, bool compacts)
     if (!temp_can_store(v->overlay->space, n_new * HF_PAGE_SIZE))
         return fail_for_space(v, TEMP_NO_SPACE);
     if (overlay_is_small(v->overlay, limit))
-        return SQLITE_OK;
+        return reserve_copies(v, overlay_estimate(v->overlay));
     if (caller->is_disk_full)
         r.pages_max = 0;
     err = overlay_measure(v->overlay, may_move, goal, limit, &changes);
@@ -260,7 +267,7 @@ int vfs_prepare_commit(struct vfs *v, bool compacts)
     if (err != 0)
         return vfs_fail_with(v, SQLITE_IOERR_FSYNC, err);
     if (changes.bytes <= limit)
-        return SQLITE_OK;
+        return reserve_copies(v, changes.bytes);
     if (limit < caller->limits.transaction_bytes)
         return fail(v, SQLITE_FULL, SQLITE_NOMEM,
                     "the changes need more memory than apply-memory allows; divide the work among several requests");

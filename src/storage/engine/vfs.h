@@ -16,6 +16,7 @@ struct vfs {
     char name[40];
     struct overlay *overlay;
     struct vacuum *vacuum;
+    struct budget *budget;
     const struct hf_engine_config *config;
     const struct hf_engine_caller *caller;
     void (*poll)(void *data); /* called periodically during reads and writes */

@@ -2,6 +2,7 @@
 #include "store/page_cache.h"
 
 #include "base/mem.h"
+#include "base/payer.h"
 #include "disk/writer.h"
 #include "store/page_recorder.h"
 #include "store/page_set.h"
@@ -446,6 +447,7 @@ static int read_page(const struct snapshot *snap, uint32_t number, bool may_wait
 {
     struct hf_pages *p = snap->pages;
     uint64_t id = page_id(snap->shown.file, number);
+    uint32_t former;
     int err;
 
     pthread_mutex_lock(&p->mutex);
@@ -456,7 +458,9 @@ static int read_page(const struct snapshot *snap, uint32_t number, bool may_wait
     if (!may_wait)
         return HF_E_AGAIN;
     pthread_rwlock_rdlock(&p->disk);
+    former = hf_payer_use(HF_PAYER_NODE); /* the cache outlives the request */
     err = p->path ? read_disk(p, snap, id, out) : HF_E_CANCELED;
+    (void)hf_payer_use(former);
     pthread_rwlock_unlock(&p->disk);
     return err;
 }

@@ -1,4 +1,5 @@
 /* test_budget.c: the limit on the memory of all requests together. */
+#include "base/payer.h"
 #include "engine/budget.h"
 #include "fixture.h"
 
@@ -181,6 +182,26 @@ START_TEST(a_wait_for_another_user_has_the_queue_timeout_too)
 }
 END_TEST
 
+START_TEST(a_request_does_not_grow_beyond_the_memory_of_the_node)
+{
+    struct budget a = new_budget(never), b;
+    uint64_t before = hf_mem_bytes();
+
+    a.node_bytes = (before + 1030 * MIB) / 2 * 3;
+    b = a;
+    ck_assert(budget_reserve(&a, 1025 * MIB) && !budget_reserve(&b, 10 * MIB));
+    ck_assert(budget_set_statement(&b, 4 * MIB) && !budget_set_statement(&b, 10 * MIB));
+    ck_assert_int_eq(b.refusal, BUDGET_SHORT);
+    budget_end_statement(&b, 0);
+    hf_payer_charge(hf_payer, (int64_t)(100 * MIB));
+    ck_assert(budget_set_statement(&b, MIB) && budget_reserve(&b, MIB) && !budget_set_results(&b, MIB));
+    hf_payer_charge(hf_payer, -(int64_t)(100 * MIB));
+    budget_end_statement(&b, 0);
+    ck_assert(budget_reserve(&a, 0) && budget_reserve(&b, 10 * MIB) && budget_reserve(&b, 0));
+    ck_assert_uint_eq(hf_mem_bytes(), before);
+}
+END_TEST
+
 START_TEST(a_request_that_cannot_fit_fails)
 {
     fx.caller.limits.total_bytes = 16 * MIB;
@@ -204,6 +225,7 @@ void add_budget_tests(Suite *suite)
     tcase_add_test(c, a_user_leaves_some_of_the_shared_part);
     tcase_add_test(c, users_take_turns_at_the_large_part);
     tcase_add_test(c, a_wait_for_another_user_has_the_queue_timeout_too);
+    tcase_add_test(c, a_request_does_not_grow_beyond_the_memory_of_the_node);
     tcase_add_test(c, a_request_that_cannot_fit_fails);
     suite_add_tcase(suite, c);
 }

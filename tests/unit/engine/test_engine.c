@@ -1,6 +1,7 @@
 /* test_engine.c: the rules of the engine: results, streams, transactions, the overlay and limits. */
 #include "fixture.h"
 
+#include "base/payer.h"
 #include "sim/disk.h"
 
 #include <stdio.h>
@@ -317,25 +318,15 @@ START_TEST(a_large_transaction_needs_little_memory)
 }
 END_TEST
 
-START_TEST(the_kept_memory_has_the_schema_and_statements_but_no_large_change)
+START_TEST(an_engine_keeps_no_buffer_of_a_large_change)
 {
-    struct hf_buf sql = {0};
     uint64_t bytes;
 
     commit(NUMBERS(500) "INSERT INTO large SELECT i, printf('%.3000c', 'a') FROM n");
     EXPECT(commit("UPDATE large SET v = upper(v)"), "(500)");
-    hf_engine_shrink(fx.writer);
-    bytes = hf_engine_trim(fx.writer);
-    ck_assert_uint_lt(bytes, 1u << 20);
-    hf_buf_printf(&sql, "CREATE VIEW wide AS SELECT length('%0100000d') AS n%c", 0, 0);
-    commit((const char *)sql.data);
-    hf_engine_shrink(fx.writer);
-    ck_assert_uint_gt(hf_engine_trim(fx.writer), bytes + 200000); /* the schema, and the buffer of the change */
-    EXPECT(commit("SELECT 1"), "1");
-    bytes = hf_engine_trim(fx.writer);
-    EXPECT(run("SELECT * FROM wide"), "100000");
-    ck_assert_uint_gt(hf_engine_trim(fx.writer), bytes + 100000);
-    hf_buf_free(&sql);
+    bytes = hf_mem_bytes();
+    hf_engine_trim(fx.writer);
+    ck_assert_uint_lt(hf_mem_bytes() + (1u << 20), bytes);
 }
 END_TEST
 
@@ -474,7 +465,7 @@ int main(void)
     tcase_add_loop_test(c, both_branches_start_from_the_mark, 0, 2);
     tcase_add_test(c, a_new_epoch_replaces_the_connection);
     tcase_add_test(c, a_large_transaction_needs_little_memory);
-    tcase_add_test(c, the_kept_memory_has_the_schema_and_statements_but_no_large_change);
+    tcase_add_test(c, an_engine_keeps_no_buffer_of_a_large_change);
     tcase_add_test(c, dropping_a_table_does_not_rewrite_it);
     tcase_add_test(c, a_transaction_over_a_limit_leaves_nothing);
     tcase_add_test(c, a_delete_may_use_half_of_a_small_disk);
