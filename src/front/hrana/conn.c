@@ -46,16 +46,28 @@ static void evict(struct hf_account *a)
 static const struct hf_login *login_of(struct hf_account *a)
 {
     const struct hf_hrana_conn *c = HF_CONTAINER_OF(a, struct hf_hrana_conn, account);
-    const struct hf_hrana_session *s = c->taken != NULL ? c->taken : c->own;
 
-    return s != NULL ? hf_net_session_login(s->net) : NULL;
+    return c->last_login.user != NULL ? &c->last_login : NULL;
+}
+
+void hf_hrana_conn_set_owner(struct hf_hrana_conn *c, const struct hf_hrana_session *s)
+{
+    static struct hf_client known = {.authenticated = true};
+    struct hf_rights_user *user = s != NULL ? hf_net_session_login(s->net)->user : NULL;
+
+    if (user != NULL)
+        hf_rights_hold(user);
+    if (c->last_login.user != NULL)
+        hf_rights_release(c->last_login.user);
+    c->last_login.user = user;
+    c->last_login.client = &known;
 }
 
 static bool is_busy(struct hf_account *a)
 {
     const struct hf_hrana_conn *c = HF_CONTAINER_OF(a, struct hf_hrana_conn, account);
 
-    return c->state == HF_HRANA_SERVING && c->is_complete;
+    return c->state == HF_HRANA_SERVING && c->is_complete && !c->lacks_memory;
 }
 
 static void resume(struct hf_account *a)
@@ -118,6 +130,7 @@ static void on_close(struct hf_stream *s, int rc)
     (void)rc;
     leave(c);
     hf_account_close(&c->account);
+    hf_hrana_conn_set_owner(c, NULL);
     c->stream = NULL;
     /* Its results count for nobody now, so they must not wait for their turn. */
     if (!c->has_job || hf_worker_cancel(&c->front->worker, &c->job))
@@ -324,16 +337,19 @@ static void write_part(struct hf_hrana_conn *c)
 static void on_next_turn(struct hf_timer *timer)
 {
     struct hf_hrana_conn *c = timer->data;
+    uint32_t former = hf_payer_use(c->account.holder.payer);
 
     if (c->state == HF_HRANA_WRITING)
         write_part(c);
     else if (c->state == HF_HRANA_DUMPING)
         hf_hrana_download_continue(c);
+    (void)hf_payer_use(former);
 }
 
 static void on_drain(struct hf_stream *s)
 {
     struct hf_hrana_conn *c = s->data;
+    uint32_t former = hf_payer_use(c->account.holder.payer);
 
     if (c->state == HF_HRANA_WAITING)
         serve_if_flushed(c);
@@ -343,6 +359,7 @@ static void on_drain(struct hf_stream *s)
         hf_hrana_download_continue(c);
     else if (c->state == HF_HRANA_FLUSHING)
         end_if_flushed(c);
+    (void)hf_payer_use(former);
 }
 
 void hf_hrana_conn_respond(struct hf_hrana_conn *c)

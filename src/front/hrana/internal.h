@@ -7,7 +7,8 @@
  * session.c  the clients inside the process that run the commands
  *
  * Each connection has a session. A session whose request leaves a transaction open is parked under a ticket, and the
- * request that presents the ticket takes it, on whichever connection it arrives. */
+ * request that presents the ticket takes it, on whichever connection it arrives. A session can thus outlive its
+ * connection, so each is a holder (base/holders.h). They have the same owner, and only the connection waits. */
 #ifndef HF_HRANA_INTERNAL_H
 #define HF_HRANA_INTERNAL_H
 
@@ -75,7 +76,9 @@ struct hf_hrana_conn {
     struct hf_task task;
     struct hf_timer next_turn;
     struct hf_account account;
-    size_t call_bytes; /* the memory of the call when the loop last had it */
+    struct hf_login last_login; /* only its user, who remains the owner after the session has been parked */
+    bool lacks_memory;          /* its request waits for the holder */
+    size_t call_bytes;          /* the memory of the call when the loop last had it */
     char address[HF_HRANA_ADDRESS_BYTES];
 
     /* the request */
@@ -104,6 +107,8 @@ void hf_hrana_conn_accept(struct hf_hrana *h, struct hf_stream *s);
 void hf_hrana_conn_tick(struct hf_hrana_conn *c, uint64_t now_ms);
 /* Closes the connection now if it is idle, and otherwise after its response. */
 void hf_hrana_conn_end(struct hf_hrana_conn *c);
+/* Its memory now belongs to the user of this session, or to nobody if that is NULL. */
+void hf_hrana_conn_set_owner(struct hf_hrana_conn *c, const struct hf_hrana_session *s);
 /* Continues with the body of a request whose head has been accepted. */
 void hf_hrana_conn_read_body(struct hf_hrana_conn *c);
 /* Runs `work` on the worker, and then `then`, unless the connection has closed meanwhile. */

@@ -173,7 +173,12 @@ static void after_login(struct hf_hrana_conn *c)
     }
     s->identity.len = 0;
     hf_buf_put(&s->identity, c->identity.data, c->identity.len);
-    if (c->is_complete)
+    hf_hrana_conn_set_owner(c, s);
+    /* A large request waits before its body. One that continues a transaction does not get here with it. */
+    c->lacks_memory = c->call->body_bytes_max == 0 && !hf_holder_may_read(&c->account.holder);
+    if (c->lacks_memory)
+        c->then = after_login;
+    else if (c->is_complete)
         await_token(c);
     else
         hf_hrana_conn_read_body(c);

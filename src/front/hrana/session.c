@@ -38,6 +38,7 @@ void hf_hrana_session_close(struct hf_hrana_session *s)
 static void deliver(struct hf_hrana_conn *c, struct hf_buf flat, enum hf_outcome outcome)
 {
     hf_buf_free(&c->call->reply);
+    hf_payer_take_over(c->account.holder.payer, flat.data);
     c->call->reply = flat;
     c->outcome = outcome;
     c->runner = NULL;
@@ -142,6 +143,7 @@ void hf_hrana_session_open(struct hf_hrana_conn *c, bool is_browser)
         .is_forwarded = c->call != NULL && c->call->http.is_forwarded,
         .serves_tenants = true,
         .is_consumed_at_once = true,
+        .is_paced = true,
         .certificate = hf_tls_is_stream(c->stream) && !is_browser ? hf_tls_stream_certificate(c->stream) : NULL};
 
     hf_hrana_session_close(c->own);
@@ -171,6 +173,8 @@ void hf_hrana_session_park(struct hf_hrana_session *s, uint64_t ticket[2])
 
     *(s->conn->own == s ? &s->conn->own : &s->conn->taken) = NULL;
     s->conn = NULL;
+    hf_payer_take_over(hf_net_session_payer(s->net), s);
+    hf_payer_take_over(hf_net_session_payer(s->net), s->identity.data);
     for (unsigned i = 0; i < 2; i++)
         ticket[i] = s->ticket[i] = config->random();
     hf_table_add(&s->front->parked, &s->link, ticket[0]);
@@ -192,6 +196,7 @@ bool hf_hrana_session_take(struct hf_hrana_conn *c, const uint64_t ticket[2])
     c->front->config.env->timer_stop(c->front->config.env, &s->expiry);
     s->conn = c;
     c->taken = s;
+    hf_hrana_conn_set_owner(c, s);
     return true;
 }
 

@@ -178,7 +178,7 @@ static bool can_take(struct hf_net_conn *c)
     const struct hf_net_config *config = &c->net->config;
 
     if (c->net->clients->config.is_held || c->is_held || c->sync != NULL || hf_login_is_throttled(&c->login) ||
-        !hf_holder_may_read(&c->account.holder) ||
+        (!c->is_paced && !c->has_sql_writer && !hf_holder_may_read(&c->account.holder)) ||
         (hf_login_is_needed(&c->login) && hf_net_conn_unread(c) > HF_NET_STRANGER_OUTPUT_BYTES))
         return false;
     if (c->head == NULL)

@@ -151,6 +151,7 @@ struct hf_net_conn {
     bool has_ended;               /* the client has shut down its sending side, but may still read */
     bool is_skipping, skips_line; /* the parser's state after the last block */
     bool is_input_ignored;        /* HF_NET_OUTPUT_IGNORE has been sent */
+    bool is_paced;                /* see hf_net_session_config */
     bool is_urgent;               /* see hf_net_session_set_urgent */
     bool is_redirected, is_held;  /* see drain.c */
     bool has_sql_writer;          /* its last SQL.RUN has left a write transaction open */

@@ -103,6 +103,8 @@ struct hf_net_session *hf_net_session_open(struct hf_net *net, const struct hf_n
                                  .data = data,
                                  .task = {.data = s, .cb = on_task}};
     s->conn = hf_net_conn_accept(net, &s->stream, s, true);
+    hf_payer_take_over(hf_net_session_payer(s), s);
+    s->conn->is_paced = config->is_paced;
     s->conn->login.is_for_operators = !config->serves_tenants;
     s->conn->client.lib_name = hf_strdup(config->program);
     s->conn->login.must_have_password = config->must_have_password;
@@ -185,6 +187,11 @@ uint32_t hf_net_session_payer(const struct hf_net_session *s)
 uint64_t hf_net_session_realm(const struct hf_net_session *s)
 {
     return s->conn->client.realm;
+}
+
+uint32_t hf_net_session_payer(const struct hf_net_session *s)
+{
+    return s->conn->account.holder.payer;
 }
 
 uint64_t hf_net_session_token(const struct hf_net_session *s)

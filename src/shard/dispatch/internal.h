@@ -538,6 +538,8 @@ enum hf_wait hf_dispatch_start_foreign(struct hf_dispatcher *d, struct hf_lane *
 bool hf_dispatch_has_sql(const struct hf_dispatch_req *req);
 /* Reports whether such a command continues a transaction for which other writers wait. */
 bool hf_dispatch_holds_writer(const struct hf_dispatch_req *req);
+/* Reports whether any command continues an SQL transaction, whose end frees memory and perhaps the writer. */
+bool hf_dispatch_is_in_transaction(const struct hf_dispatch_req *req);
 /* Identifies the writer of such a command. It is the destination of KIND_SQL, in place of a node's id. */
 uint64_t hf_dispatch_sql_writer(const struct hf_dispatch_req *req);
 /* copy.c: the callback of the proposal of SQL.DATABASE CREATE ... FROM. */

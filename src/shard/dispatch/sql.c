@@ -146,6 +146,16 @@ bool hf_dispatch_holds_writer(const struct hf_dispatch_req *req)
     return is_run_as_write(req) && !req->needs_writer && stream_of(req).transaction == HF_SQL_OPEN_WRITE;
 }
 
+bool hf_dispatch_is_in_transaction(const struct hf_dispatch_req *req)
+{
+    enum hf_sql_transaction transaction;
+
+    if (is_pages(req))
+        return (req->command->flags & HF_CMD_WRITE) && may_hold_lock(&req->args);
+    transaction = req->writer != NULL || is_run_as_write(req) ? stream_of(req).transaction : HF_SQL_AUTOCOMMIT;
+    return transaction == HF_SQL_OPEN_READ || transaction == HF_SQL_OPEN_WRITE;
+}
+
 void hf_dispatch_follow_deferred(struct hf_dispatch_req *req)
 {
     const struct hf_dispatch_sql *sql = &req->lane->d->sql;

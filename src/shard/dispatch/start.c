@@ -710,7 +710,8 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
     HF_ASSERT(!lane->is_closed); /* closing empties the queue, and nothing returns to it */
     if (hf_consensus_is_superseded(d->home->consensus) && concerns_data(req->command))
         return fail_first(req, HF_CAUSE_SUPERSEDED, 0);
-    if (lane->holder != NULL && !hf_holder_may_start(lane->holder))
+    if (lane->holder != NULL && !((req->command->flags & HF_CMD_SQL) && hf_dispatch_is_in_transaction(req)) &&
+        !hf_holder_may_start(lane->holder))
         return WAIT_APPLY;
     if (d->foreign)
         return hf_dispatch_refuse_first(req, false) ? WAIT_NOTHING : hf_dispatch_start_foreign(d, lane, req);
