@@ -432,6 +432,7 @@ static bool save_reads(struct transaction *t)
 /* After a job that has left the transaction open. */
 static void keep_transaction(struct hf_readers *r, struct transaction *t, const struct hf_read_job *work)
 {
+    t->connection->awaits_client = true;
     t->turn = work->turn;
     t->used_ms = now_ms(r);
     if (work->continued == NULL || work->has_left_continued)
@@ -765,7 +766,6 @@ static void finish_job(struct reader *reader)
         q = finish_line(reader, q);
     if (reader->tier != TIER_SHORT) /* a SHORT job serves many users */
         hf_fair_charge(&r->queues[reader->tier], work->queries[0].user, work->queries[0].duration_ns);
-    reader->connection->awaits_client = true;
     if (reader->transaction == NULL)
         put_back(r, reader->connection, reader->database);
     else if (stays_open)
