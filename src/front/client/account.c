@@ -33,12 +33,9 @@ void hf_account_measure(struct hf_account *a)
     set_bytes(a, a->is_evicted ? 0 : a->ops->measure(a) + a->growth);
 }
 
-/* NULL before the login, so that strangers do not count as the user `default`. */
 static const struct hf_rights_user *user_of(struct hf_account *a)
 {
-    const struct hf_login *l = a->ops->login != NULL ? a->ops->login(a) : NULL;
-
-    return l != NULL && !hf_login_is_needed(l) ? l->user : NULL;
+    return a->ops->user != NULL ? a->ops->user(a) : NULL;
 }
 
 static uint64_t owner_of(struct hf_account *a)

@@ -173,8 +173,8 @@ struct hf_account_ops {
     size_t (*measure)(struct hf_account *a);
     /* Closes the connection soon and discards its buffers. Called at most once. */
     void (*evict)(struct hf_account *a);
-    const struct hf_login *(*login)(struct hf_account *a); /* may be NULL, or return it */
-    bool (*is_busy)(struct hf_account *a);                 /* it waits only for the node; may be NULL */
+    const struct hf_rights_user *(*user)(struct hf_account *a); /* hf_login_user; may be NULL */
+    bool (*is_busy)(struct hf_account *a);                      /* it waits only for the node; may be NULL */
     /* Ends HF_ROOM_WAIT, or a wait of the holder. It must only schedule the repetition of the call. */
     void (*resume)(struct hf_account *a);
 };
@@ -332,6 +332,11 @@ static inline bool hf_login_is_needed(const struct hf_login *l)
     if (!l->client->authenticated && (l->has_named_tenant || hf_clients_need_login(l->clients)))
         return true;
     return l->is_remote && !l->is_proven && hf_login_protection(l) != NULL;
+}
+/* Returns NULL before the login, so that strangers do not count as the user `default`. */
+static inline const struct hf_rights_user *hf_login_user(const struct hf_login *l)
+{
+    return hf_login_is_needed(l) ? NULL : l->user;
 }
 /* Call about once a second; it also enforces the limits on connections. Reports whether the client must be closed,
  * because it has exceeded HF_LOGIN_TIMEOUT_MS or protected mode has ended its login. */

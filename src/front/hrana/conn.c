@@ -43,24 +43,20 @@ static void evict(struct hf_account *a)
     hf_stream_close(HF_CONTAINER_OF(a, struct hf_hrana_conn, account)->stream, false);
 }
 
-static const struct hf_login *login_of(struct hf_account *a)
+static const struct hf_rights_user *user_of(struct hf_account *a)
 {
-    const struct hf_hrana_conn *c = HF_CONTAINER_OF(a, struct hf_hrana_conn, account);
-
-    return c->last_login.user != NULL ? &c->last_login : NULL;
+    return HF_CONTAINER_OF(a, struct hf_hrana_conn, account)->owner;
 }
 
 void hf_hrana_conn_set_owner(struct hf_hrana_conn *c, const struct hf_hrana_session *s)
 {
-    static struct hf_client known = {.authenticated = true};
     struct hf_rights_user *user = s != NULL ? hf_net_session_login(s->net)->user : NULL;
 
     if (user != NULL)
         hf_rights_hold(user);
-    if (c->last_login.user != NULL)
-        hf_rights_release(c->last_login.user);
-    c->last_login.user = user;
-    c->last_login.client = &known;
+    if (c->owner != NULL)
+        hf_rights_release(c->owner);
+    c->owner = user;
 }
 
 static bool is_busy(struct hf_account *a)
@@ -78,7 +74,7 @@ static void resume(struct hf_account *a)
         env_of(c)->post(env_of(c), &c->task);
 }
 
-static const struct hf_account_ops account_ops = {"sql", measure, evict, login_of, is_busy, resume};
+static const struct hf_account_ops account_ops = {"sql", measure, evict, user_of, is_busy, resume};
 
 void hf_hrana_conn_count_memory(struct hf_hrana_conn *c)
 {

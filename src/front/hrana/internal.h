@@ -76,9 +76,9 @@ struct hf_hrana_conn {
     struct hf_task task;
     struct hf_timer next_turn;
     struct hf_account account;
-    struct hf_login last_login; /* only its user, who remains the owner after the session has been parked */
-    bool lacks_memory;          /* its request waits for the holder */
-    size_t call_bytes;          /* the memory of the call when the loop last had it */
+    struct hf_rights_user *owner; /* held; it remains after its session has been parked */
+    bool lacks_memory;            /* its request waits for the holder */
+    size_t call_bytes;            /* the memory of the call when the loop last had it */
     char address[HF_HRANA_ADDRESS_BYTES];
 
     /* the request */

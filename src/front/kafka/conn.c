@@ -72,9 +72,9 @@ static void evict(struct hf_account *a)
     hf_stream_close(HF_CONTAINER_OF(a, struct hf_kafka_conn, account)->stream, false);
 }
 
-static const struct hf_login *login_of(struct hf_account *a)
+static const struct hf_rights_user *user_of(struct hf_account *a)
 {
-    return &HF_CONTAINER_OF(a, struct hf_kafka_conn, account)->session.login;
+    return hf_login_user(&HF_CONTAINER_OF(a, struct hf_kafka_conn, account)->session.login);
 }
 
 static bool is_busy(struct hf_account *a)
@@ -93,7 +93,7 @@ static void resume(struct hf_account *a)
     hf_kafka_conn_wake(HF_CONTAINER_OF(a, struct hf_kafka_conn, account));
 }
 
-static const struct hf_account_ops account_ops = {"kafka", measure, evict, login_of, is_busy, resume};
+static const struct hf_account_ops account_ops = {"kafka", measure, evict, user_of, is_busy, resume};
 
 /* The protocol has no error for a request that was not read. Earlier requests receive their responses first. */
 static void reserve_frame(struct hf_kafka_conn *c)

@@ -917,9 +917,9 @@ static void evict(struct hf_account *a)
         hf_net_conn_mark(c);
 }
 
-static const struct hf_login *login_of(struct hf_account *a)
+static const struct hf_rights_user *user_of(struct hf_account *a)
 {
-    return &HF_CONTAINER_OF(a, struct hf_net_conn, account)->login;
+    return hf_login_user(&HF_CONTAINER_OF(a, struct hf_net_conn, account)->login);
 }
 
 static bool is_busy(struct hf_account *a)
@@ -934,7 +934,7 @@ static void resume(struct hf_account *a)
     on_admitted(&HF_CONTAINER_OF(a, struct hf_net_conn, account)->login);
 }
 
-static const struct hf_account_ops account_ops = {"redis", measure, evict, login_of, is_busy, resume};
+static const struct hf_account_ops account_ops = {"redis", measure, evict, user_of, is_busy, resume};
 
 /* ---- output and the end -------------------------------------------------------------------------- */
 

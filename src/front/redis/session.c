@@ -179,11 +179,6 @@ void hf_net_session_set_level(struct hf_net_session *s, enum hf_read_level level
     s->conn->client.bound_ms = bound_ms;
 }
 
-uint32_t hf_net_session_payer(const struct hf_net_session *s)
-{
-    return s->conn->account.holder.payer;
-}
-
 uint64_t hf_net_session_realm(const struct hf_net_session *s)
 {
     return s->conn->client.realm;

@@ -56,7 +56,6 @@ void hf_net_session_kill(struct hf_net_session *s);
 void hf_net_session_set_urgent(struct hf_net_session *s, bool is_urgent);
 /* As HF.CONSISTENCY and HF.TOKEN, but without a command. */
 void hf_net_session_set_level(struct hf_net_session *s, enum hf_read_level level, uint64_t bound_ms);
-uint32_t hf_net_session_payer(const struct hf_net_session *s);
 uint64_t hf_net_session_token(const struct hf_net_session *s);
 const struct hf_client *hf_net_session_client(const struct hf_net_session *s);
 const struct hf_login *hf_net_session_login(const struct hf_net_session *s);

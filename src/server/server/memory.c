@@ -138,24 +138,6 @@ uint64_t hf_memory_for_rows(uint64_t state_memory, uint64_t page_cache_bytes)
     return other < bytes / 2 ? bytes - other : bytes / 2;
 }
 
-/* Each thread's heap keeps its peak, so work on different threads could add up to the limit of a control group. The
- * heaps are locked meanwhile, so this happens only near that limit, and not for gaps that it could not free before. */
-void hf_memory_return_gaps(uint64_t there)
-{
-    static uint64_t kept_gaps;
-    uint64_t rss, peak, gaps;
-
-    hf_memory_resident(&rss, &peak);
-    gaps = rss - hf_min_u64(rss, hf_mem_bytes());
-    kept_gaps = hf_min_u64(kept_gaps, gaps);
-    if (rss < there / 2 || gaps - kept_gaps < there / 8)
-        return;
-#ifdef M_TRIM_THRESHOLD
-    (void)malloc_trim(0);
-#endif
-    kept_gaps = gaps;
-}
-
 void hf_memory_resident(uint64_t *rss, uint64_t *peak)
 {
     FILE *f = fopen("/proc/self/status", "re");

@@ -38,8 +38,6 @@ struct hf_buffer_limits {
 };
 struct hf_buffer_limits hf_memory_for_buffers(uint64_t there);
 
-/* Returns freed memory to the system if the process has much of it. Call it regularly, on one worker thread. */
-void hf_memory_return_gaps(uint64_t there);
 /* The current and the peak resident size of this process, in bytes. Reads /proc. */
 void hf_memory_resident(uint64_t *rss, uint64_t *peak);
 

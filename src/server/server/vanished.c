@@ -5,11 +5,11 @@
 #include "server/vanished.h"
 
 #include "base/census.h"
+#include "base/gaps.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/worker.h"
 #include "records/records.h"
-#include "server/memory.h"
 
 #include <libgen.h>
 #include <stdio.h>
@@ -73,7 +73,7 @@ static void take(struct hf_job *job)
     const struct hf_config *c = &v->server->config;
     struct hf_fs *fs = v->server->env->fs;
 
-    hf_memory_return_gaps(v->server->holders.limit_bytes); /* this saves a further periodic thread */
+    hf_gaps_watch(v->server->holders.limit_bytes); /* this saves a further periodic thread */
     v->is_complete = hf_census_take(v->why, sizeof v->why);
     if (!v->is_member || c->process > 0 || (v->is_complete && v->is_guarded))
         return;

@@ -1,15 +1,12 @@
 /* budget.c: see budget.h. */
 #include "engine/budget.h"
 
+#include "base/gaps.h"
 #include "base/payer.h"
 #include "base/shares.h"
 
-#include <malloc.h>
 #include <pthread.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <time.h>
-#include <unistd.h>
 
 #define STEP_BYTES (UINT64_C(1) << 20)
 /* Enough for the page cache and a sort, so that ordinary requests never wait. */
@@ -123,45 +120,12 @@ static bool grant(struct budget *b, uint64_t bytes)
     return is_granted;
 }
 
-/* Returns 0 if it is unknown. */
-static uint64_t anonymous_bytes(void)
-{
-    FILE *f = fopen("/proc/self/statm", "re");
-    char line[128] = "", *at;
-    uint64_t resident;
-
-    if (f == NULL)
-        return 0;
-    (void)!fgets(line, sizeof line, f);
-    (void)fclose(f);
-    (void)strtoull(line, &at, 10);
-    resident = strtoull(at, &at, 10);
-    return (resident - strtoull(at, NULL, 10)) * (uint64_t)sysconf(_SC_PAGESIZE);
-}
-
-/* The heap of each thread keeps the peak of its statements. Returning that to the system delays all threads that
- * allocate, so it is the last resort, at most once a second. */
-static bool fits_with_gaps(uint64_t more_bytes, uint64_t limit)
-{
-    static _Atomic time_t trimmed;
-    struct timespec now;
-
-    if (anonymous_bytes() + more_bytes <= limit)
-        return true;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-#ifdef __GLIBC__
-    if (atomic_exchange(&trimmed, now.tv_sec) != now.tv_sec)
-        (void)malloc_trim(0);
-#endif
-    return anonymous_bytes() + more_bytes <= limit;
-}
-
 /* A third of what the node does not need for itself remains for applying, and for the gaps of the allocator. */
 static bool has_room(const struct budget *b, uint64_t more_bytes)
 {
     return b->node_bytes == 0 ||
            (hf_mem_bytes() + more_bytes <= b->node_bytes / 3 * 2 + hf_payer_bytes(HF_PAYER_NODE) / 3 &&
-            fits_with_gaps(more_bytes, b->node_bytes - b->node_bytes / 8));
+            hf_gaps_leave_room(more_bytes, b->node_bytes - b->node_bytes / 8));
 }
 
 /* The charge comes first, so that commits on other threads see it. */
