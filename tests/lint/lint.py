@@ -72,7 +72,7 @@ LAYERS = {
         "script": "acl common types command store resp rdb entry",
         "sql": "acl types command coord pipeline store",
         "placement": "acl command common coord group sql store topic transaction entry",
-        "tenant": "acl command common coord sql store topic",
+        "tenant": "acl command common coord records sql store topic",
         "export": "acl command dump engine inspect rdb records script store stream topic",
         "apply": "command common placement records sql store topic entry trace",
     },
@@ -165,7 +165,7 @@ PUBLIC = {
 
     "disk": "connection file pace page rewrite_copy row runs tree_node vfs wal warm writer",
     "store": "bulk deletions hold items lease_keys long lost_triggers meter page_set page_sizes pages pause "
-             "realm_grants realm_pages page_history realm_garbage "
+             "realm_grants realm_pages page_history realm_garbage steps "
              "realms redo rewrite runs sample scatter settings size subscribers usage users verify watch realm_changes",
     "records": "owner remote tiered",
     "dialect": "complaints computed dialect missing",
@@ -175,7 +175,7 @@ PUBLIC = {
     "command": "args budget carrier client common_head doc events feed floors follow hidden limit local_ops "
                "metrics monitor configure confine debts feed_past nest operation ops pause placed point redis resource "
                "rows shortage slot status realm realm_limit secret stored_map tenant_events tenant_ops subscription "
-               "usage variable",
+               "emptying usage variable",
     "archive": "point",
     "rdb": "file_write",
     "acl": "binding caller kafka losses passwords reach rights sender tenant_record tenants",

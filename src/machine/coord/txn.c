@@ -38,6 +38,7 @@
 #include "store/items.h"
 #include "store/long.h"
 #include "store/size.h"
+#include "store/steps.h"
 #include "types/decimal.h"
 
 #include "base/assert.h"
@@ -277,7 +278,7 @@ static int plan_next(struct hf_plan *plan, struct list *list, const struct hf_ar
 static bool may_be_refused(const struct hf_apply_ctx *cx)
 {
     return (hf_store_is_full(cx->store) || cx->copied_bytes != 0 || hf_shortage_get(cx->store).flags != 0 ||
-            cx->runaway.steps != 0 || hf_stored_is_sharded(cx->store)) &&
+            cx->runaway.steps != 0 || hf_stored_is_sharded(cx->store) || hf_store_is_emptying(cx->store)) &&
            hf_store_level(cx->store) >= HF_LEVEL_ATOMIC;
 }
 

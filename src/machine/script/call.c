@@ -17,6 +17,7 @@
 #include "command/args.h"
 #include "command/budget.h"
 #include "command/carrier.h"
+#include "command/emptying.h"
 #include "command/feed.h"
 #include "command/limit.h"
 #include "command/monitor.h"
@@ -90,7 +91,7 @@ static void select_database(struct world *w, const struct hf_args *words, struct
         hf_reply_error(out, HF_ERR_NOT_INTEGER);
     } else if (n < 0 || n >= HF_DATABASES_MAX) {
         hf_reply_error(out, HF_ERR_DATABASE);
-    } else {
+    } else if (w->apply == NULL || !hf_emptying_refuses(w->apply, (unsigned)n, out)) {
         hf_store_select(w->store, (unsigned)n);
         hf_reply_ok(out);
     }

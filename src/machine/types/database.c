@@ -9,7 +9,9 @@
 #include "command/args.h"
 #include "command/budget.h"
 #include "command/carrier.h"
+#include "command/emptying.h"
 #include "command/feed.h"
+#include "command/limit.h"
 #include "command/nest.h"
 #include "command/ops.h"
 #include "command/placed.h"
@@ -148,6 +150,13 @@ static bool enter(struct hf_apply_ctx *cx, uint64_t realm, struct hf_reader comm
     return false;
 }
 
+static bool may_add_keys(struct hf_reader command)
+{
+    const struct hf_command *row = hf_command_by_op(hf_read_u16(&command));
+
+    return row != NULL && ((row->flags & (HF_CMD_DENYOOM | HF_CMD_WRAPS)) || hf_row_growth(row) != HF_GROWTH_NONE);
+}
+
 static void apply_in(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     unsigned before = hf_store_selected(cx->store);
@@ -162,7 +171,9 @@ static void apply_in(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_re
         hf_reply_error(out, HF_ERR_STALE_CLAIM);
         return;
     }
-    if (carrier.realm != 0 && !enter(cx, carrier.realm, *in, out)) {
+    if (carrier.realm != 0
+            ? !enter(cx, carrier.realm, *in, out)
+            : hf_store_is_emptying(cx->store) && may_add_keys(*in) && hf_emptying_refuses(cx, carrier.database, out)) {
         hf_skip_nested(in);
         return;
     }
@@ -313,6 +324,8 @@ static void apply_move(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         hf_reply_error(out, HF_ERR_IS_LOCK);
         return;
     }
+    if (hf_emptying_refuses(cx, to, out))
+        return;
     hf_store_select(cx->store, to);
     is_taken = hf_store_peek(cx->store, key, &row);
     if (!is_taken)
@@ -353,6 +366,8 @@ static void apply_swapdb(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
         hf_reply_error(out, HF_ERR_ONE_SHARD);
         return;
     }
+    if ((a == 0 || b == 0) && hf_emptying_refuses(cx, a + b, out)) /* the place of database 0 is never spare */
+        return;
     hf_store_swap_databases(cx->store, a, b);
     hf_reply_ok(out);
 }

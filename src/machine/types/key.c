@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "base/util.h"
 #include "command/carrier.h"
+#include "command/emptying.h"
 #include "command/feed.h"
 #include "command/realm.h"
 #include "store/hold.h"
@@ -530,6 +531,8 @@ static void apply_copy(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
 
     in->failed = in->failed || there >= HF_DATABASES_MAX;
     hf_apply_payload_end(in, "copy");
+    if (hf_emptying_refuses(cx, there, out))
+        return;
     hf_store_select(cx->store, there);
     is_taken = hf_store_peek(cx->store, to, &old);
     hf_store_select(cx->store, here);
@@ -577,8 +580,11 @@ static void apply_flushdb(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
 {
     hf_apply_payload_end(in, "flushdb");
     report_garbage(cx);
-    if (hf_store_clear_selected(cx->store))
+    if (hf_store_flush(cx->store, cx->budget.bytes))
         hf_reply_ok(out);
+    else if (hf_store_level(cx->store) >= HF_LEVEL_STEPS)
+        hf_reply_error(out, "ERR nothing was deleted: nearly all databases contain keys or are being flushed, and this "
+                            "one has too many to delete at once; use SCAN and UNLINK, or FLUSHALL for all databases");
     else
         hf_reply_error(out,
                        "ERR nothing was deleted: there are more than a million keys here, and all databases are in "

@@ -15,7 +15,7 @@
 #define SETTING      "databases"
 #define EMPTIED_KEYS 256u       /* deleted by each entry */
 #define FEW_KEYS     1024u      /* up to this many keys are deleted immediately */
-#define KEYS_MAX     (1u << 20) /* the same limit if no other place is unused */
+#define KEYS_MAX     (1u << 20) /* the same limit if too few places are unused */
 
 /* ---- the setting ----------------------------------------------------------------------------------- */
 
@@ -101,6 +101,16 @@ static unsigned find_unused(const struct hf_store *s, unsigned but)
     return i;
 }
 
+/* Whether a place stays unused after one more gets keys. Reads of the databases being emptied need it. */
+static bool has_spare(const struct hf_store *s, unsigned but)
+{
+    unsigned n = 0;
+
+    for (unsigned i = 1; i < HF_DATABASES_MAX; i++)
+        n += i != but && !is_emptying(s, i) && databases_keys_at(s, s->places.of[i], NULL) == 0;
+    return n >= 2;
+}
+
 static void swap_places(struct hf_store *s, unsigned a, unsigned b)
 {
     uint8_t place = s->places.of[a];
@@ -139,6 +149,11 @@ static bool note_key(void *data, struct hf_slice key, const struct hf_row *row)
     return true;
 }
 
+static bool note_few_bytes(void *data, struct hf_slice key, const struct hf_row *row)
+{
+    return note_key(data, key, row) && ((struct hf_buf *)data)->len < STEP_NAMES_BYTES;
+}
+
 /* Deletes about n keys of a place. Returns true if none is left. */
 static bool delete_some(struct hf_store *s, unsigned place, uint64_t n)
 {
@@ -148,7 +163,7 @@ static bool delete_some(struct hf_store *s, unsigned place, uint64_t n)
 
     s->selected = place;
     s->changes.is_paused = true; /* clients already see them as deleted */
-    s->emptied_upto = store_scan_present(s, s->emptied_upto, n, note_key, &keys);
+    s->emptied_upto = store_scan_present(s, s->emptied_upto, n, s->has_steps ? note_few_bytes : note_key, &keys);
     in = hf_reader(hf_buf_slice(&keys));
     while (hf_reader_left(&in) != 0)
         (void)hf_store_del(s, hf_read_slice(&in));
@@ -164,6 +179,42 @@ static void delete_all(struct hf_store *s, unsigned place)
     while (!delete_some(s, place, FEW_KEYS))
         ;
     s->emptied_upto = 0;
+}
+
+bool hf_store_spend(struct hf_store *s, uint64_t bytes, uint64_t bytes_max)
+{
+    if (s->spent_bytes + bytes > bytes_max)
+        return false;
+    s->spent_bytes += bytes;
+    return true;
+}
+
+static bool count_name(void *left, struct hf_slice key, const struct hf_row *row)
+{
+    (void)row;
+    return (*(int64_t *)left -= (int64_t)key.len) >= 0;
+}
+
+/* Deletes all keys of a place, unless they are too many. A vain count of names is spent too, so it is not repeated. */
+static bool delete_within(struct hf_store *s, unsigned place, uint64_t bytes_max)
+{
+    uint64_t keys = databases_keys_at(s, place, NULL);
+    bool is_limited = s->has_steps && bytes_max != 0;
+    unsigned before = s->selected;
+    int64_t left = 0;
+
+    if (keys > KEYS_MAX || (is_limited && !hf_store_spend(s, keys * METERED_KEY_BYTES, bytes_max)))
+        return false;
+    if (is_limited) {
+        left = (int64_t)(bytes_max - s->spent_bytes);
+        s->selected = place;
+        (void)store_scan_present(s, 0, UINT64_MAX, count_name, &left);
+        s->selected = before;
+        s->spent_bytes = bytes_max - (uint64_t)(left > 0 ? left : 0);
+    }
+    if (left >= 0)
+        delete_all(s, place);
+    return left >= 0;
 }
 
 void databases_empty_some(struct hf_store *s)
@@ -276,7 +327,33 @@ void hf_store_swap_databases(struct hf_store *s, unsigned a, unsigned b)
     changed(s);
 }
 
+bool hf_store_is_emptying(const struct hf_store *s)
+{
+    return s->places.emptying != 0 && s->has_steps && s->realms.entered == 0 && !s->is_following;
+}
+
+bool hf_store_reserve(struct hf_store *s, unsigned database, uint64_t bytes_max)
+{
+    if (!hf_store_is_emptying(s) || database == 0 || hf_store_count_in(s, database, NULL) != 0)
+        return true;
+    /* The selected database may get keys without another call. */
+    for (unsigned i = 1; s->places.emptying != 0 && !has_spare(s, database != s->number ? s->number : 0); i++) {
+        if (i == HF_DATABASES_MAX)
+            return false;
+        if (is_emptying(s, i) && delete_within(s, s->places.of[i], bytes_max)) {
+            s->places.emptying = (uint16_t)(s->places.emptying & ~(1u << i));
+            changed(s);
+        }
+    }
+    return true;
+}
+
 bool hf_store_clear_selected(struct hf_store *s)
+{
+    return hf_store_flush(s, 0);
+}
+
+bool hf_store_flush(struct hf_store *s, uint64_t bytes_max)
 {
     uint64_t keys, others = 0;
     unsigned unused;
@@ -295,18 +372,17 @@ bool hf_store_clear_selected(struct hf_store *s)
         hf_store_clear(s);
         return true;
     }
-    if (keys != 0)
-        changes_note_all(s, s->number);
-    unused = keys > FEW_KEYS ? find_unused(s, s->number) : 0;
-    if (unused != 0) {
+    if (keys == 0)
+        return true;
+    unused = !s->has_steps || has_spare(s, s->number) ? find_unused(s, s->number) : 0;
+    if ((unused != 0 && keys > FEW_KEYS) || !delete_within(s, s->selected, bytes_max)) {
+        if (unused == 0)
+            return false;
         swap_places(s, s->number, unused);
         s->places.emptying = (uint16_t)(s->places.emptying | 1u << unused);
         changed(s);
-        return true;
     }
-    if (keys > KEYS_MAX)
-        return false;
-    delete_all(s, s->selected);
+    changes_note_all(s, s->number);
     return true;
 }
 

@@ -16,6 +16,8 @@
 #include <limits.h>
 #include <stdlib.h>
 
+#define STEP_NAME_BYTES UINT64_C(128) /* more for each deletion that a step allows */
+
 static const struct round no_rest;
 
 /* ---- the indexes of the database ------------------------------------------------------------------- */
@@ -134,7 +136,7 @@ static void read_ahead(struct hf_store *s, struct due_index *x, int64_t what, co
     sqlite3_bind_int64(st, 1, what);
     sqlite3_bind_int64(st, 2, x->from_at);
     bind_slice(st, 3, hf_buf_slice(&x->from_key));
-    while (x->n < DUE_AHEAD && !is_last && store_step(s, x->rows)) {
+    while (x->n < DUE_AHEAD && x->keys.len < STEP_NAMES_BYTES && !is_last && store_step(s, x->rows)) {
         int64_t place = sqlite3_column_int64(st, 0), at = sqlite3_column_int64(st, 1);
         struct hf_slice key = hf_slice(sqlite3_column_blob(st, 2), (size_t)sqlite3_column_bytes(st, 2));
         unsigned database = x->rows == STMT_ITEMS_DUE ? (unsigned)place % PLACES_MAX : rowid_database(place);
@@ -149,7 +151,7 @@ static void read_ahead(struct hf_store *s, struct due_index *x, int64_t what, co
             hf_buf_put(&covered, key.ptr, key.len);
         }
     }
-    if (x->n == DUE_AHEAD || is_last)
+    if (x->n == DUE_AHEAD || x->keys.len >= STEP_NAMES_BYTES || is_last)
         store_done(s, x->rows);
     if (covered_at != 0)
         go_on_from(x, covered_at, hf_buf_slice(&covered));
@@ -473,6 +475,14 @@ int64_t hf_store_next_due_ms(struct hf_store *s)
     return due;
 }
 
+/* A name is copied into a tombstone and into the feed, so long ones end a step early. As with the number of keys, an
+ * entry may delete twice as much as it has added. */
+static void begin_step(struct hf_store *s, unsigned n_max)
+{
+    s->names_left =
+        s->has_steps ? (int64_t)(STEP_NAMES_BYTES + n_max * STEP_NAME_BYTES + 2 * s->expiring_bytes) : INT64_MAX;
+}
+
 static uint64_t enter_realm_of(struct hf_store *s, const struct row *r)
 {
     return hf_store_enter(s, row_is_in_realm(r) ? realm_of_key(row_key(r)) : 0);
@@ -482,6 +492,7 @@ static void delete_row(struct hf_store *s, const struct row *r)
 {
     uint64_t previous = enter_realm_of(s, r);
 
+    s->names_left -= row_key_len(r);
     store_subtract(s, r);
     dropped_add(s, r);
     store_erase(s, cache_cell_of(store_cache_of(s, r), r));
@@ -491,8 +502,10 @@ static void delete_row(struct hf_store *s, const struct row *r)
 static bool delete_item(struct hf_store *s, struct row *root)
 {
     uint64_t previous = enter_realm_of(s, root);
-    bool is_removed = items_remove_due(s, root);
+    bool is_removed;
 
+    s->names_left -= row_key_len(root);
+    is_removed = items_remove_due(s, root);
     (void)hf_store_enter(s, previous);
     return is_removed;
 }
@@ -543,9 +556,10 @@ static unsigned expire_rows(struct hf_store *s, struct due_index *x, bool is_hel
     struct round round = {0};
     unsigned n = 0, n_keys = 0;
 
+    begin_step(s, n_max);
     if (!observe_hold(s, x, is_held))
         return 0;
-    while (n < n_max) {
+    while (n < n_max && s->names_left > 0) {
         struct row *r = first_due(s, x, &round);
 
         if (!r && round.n_resting == 0)
@@ -596,10 +610,10 @@ static unsigned expire_lease(struct hf_store *s, struct lease *l, unsigned n_max
         go_on_from(x, 0, hf_buf_slice(&l->passed));
         s->due_lease = l->g.id;
     }
-    while (n < n_max && l->n_keys != 0 && delete_lease_key(s, l))
+    while (n < n_max && s->names_left > 0 && l->n_keys != 0 && delete_lease_key(s, l))
         n++;
     hf_counter_add(s->stats.expired, n);
-    if (s->err == 0 && n < n_max && l->n_keys != 0)
+    if (s->err == 0 && n < n_max && s->names_left > 0 && l->n_keys != 0)
         store_damaged(s, "a lease has fewer keys than its count");
     if (s->err == 0 && l->n_keys == 0) {
         lease_remove(s, l);
@@ -616,7 +630,8 @@ static unsigned expire_leases(struct hf_store *s, unsigned n_max)
     struct round round = {0};
     unsigned n = 0;
 
-    while (n < n_max && s->err == 0 && s->leases.t.ended.n != 0) {
+    begin_step(s, n_max);
+    while (n < n_max && s->names_left > 0 && s->err == 0 && s->leases.t.ended.n != 0) {
         struct grant *g = owners_first(&s->leases.t.ended, &round);
 
         if (!g) {
@@ -671,8 +686,8 @@ void hf_store_expire_each(struct hf_store *s, uint64_t n_max)
         return;
     HF_ASSERT(s->in_entry);
     is_held = hf_store_is_expiry_held(s);
-    are_keys_left = expire_rows(s, &s->due_keys, is_held, n) == n;
-    are_leases_left = expire_leases(s, n) == n;
+    are_keys_left = expire_rows(s, &s->due_keys, is_held, n) == n || s->names_left <= 0;
+    are_leases_left = expire_leases(s, n) == n || s->names_left <= 0;
     if (s->takes_turns || (!are_keys_left && !are_leases_left))
         (void)expire_rows(s, &s->due_items, is_held, n);
     (void)expire_sessions(s, n);

@@ -57,6 +57,7 @@
 #include "store/pause.h"
 #include "store/realm_state.h"
 #include "store/settings.h"
+#include "store/steps.h"
 #include "store/store.h"
 #include "store/subscribers.h"
 #include "store/tree.h"
@@ -285,8 +286,12 @@ struct hf_store {
     struct leases leases;
     struct sessions sessions;
     struct work_count work;
-    uint64_t expiries_set; /* by this entry */
-    uint64_t digest[2];    /* of keys and settings; meta.digest adds leases, sessions and the broker's rows */
+    uint64_t expiries_set;   /* by this entry */
+    uint64_t expiring_bytes; /* the names of the keys among them */
+    int64_t names_left;      /* bytes that the running step of expiry may still delete */
+    uint64_t spent_bytes;    /* by this entry; see steps.h */
+    bool has_steps;          /* this entry began at HF_LEVEL_STEPS */
+    uint64_t digest[2];      /* of keys and settings; meta.digest adds leases, sessions and the broker's rows */
     uint64_t keys_expiring;
     struct database databases[SUMS_MAX];
     struct realms realms;
@@ -301,11 +306,12 @@ struct hf_store {
     } stats;
 };
 
-#define STORE_KEY_SEED  0x486f6c6466617374ull /* until the first entry sets the cluster's seed */
-#define NODE_BYTES_MAX  4000u                 /* one tree node fills a page */
-#define NODE_BYTES_MIN  400u
-#define REDO_ROWS_MIN   (128u << 10) /* fewer rows are replayed in under a second */
-#define FILTER_ROWS_MIN (128u << 10) /* fewer rows fit into SQLite's page cache */
+#define STORE_KEY_SEED   0x486f6c6466617374ull /* until the first entry sets the cluster's seed */
+#define NODE_BYTES_MAX   4000u                 /* one tree node fills a page */
+#define NODE_BYTES_MIN   400u
+#define STEP_NAMES_BYTES (1u << 20)   /* of the keys that a step lists or deletes; exceeded by the last one */
+#define REDO_ROWS_MIN    (128u << 10) /* fewer rows are replayed in under a second */
+#define FILTER_ROWS_MIN  (128u << 10) /* fewer rows fit into SQLite's page cache */
 
 static inline struct row_cache *store_cache_at(struct hf_store *s, unsigned place)
 {
@@ -587,6 +593,7 @@ void undo_save_lease(struct hf_store *s, uint64_t id); /* before it is granted, 
 
 #define METER_ERROR         1 /* in s->err while the meter is exceeded; real errors are negative */
 #define METERED_ANY_RANK    UINT64_MAX
+#define METERED_KEY_BYTES   384u /* a row, its cell, a savepoint's stub, and the record in meter.c */
 #define METERED_PAGE_BYTES  4200u
 #define METERED_CLEAR_BYTES (36u << 10)
 enum metered_change { METERED_VALUE, METERED_EXPIRY, METERED_DELETION };

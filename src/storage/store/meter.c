@@ -9,7 +9,6 @@
 
 #include <string.h>
 
-#define KEY_BYTES        384u  /* a row, its cell, a savepoint's stub, and the record in this file */
 #define KEPT_VALUE_BYTES 1300u /* a longer string can be ROW_BARE */
 #define LEAF_BYTES       4096u
 #define ITEM_BYTES       24u
@@ -62,7 +61,7 @@ static struct metered_key *key_of(struct meter *m, const struct row *r)
     if (k->epoch != m->epoch) {
         *k = (struct metered_key){.hash = r->hash, .epoch = m->epoch};
         m->n_keys++;
-        m->now.bytes += KEY_BYTES + 3 * (uint64_t)row_key_len(r); /* in the row, the stub and the feed */
+        m->now.bytes += METERED_KEY_BYTES + 3 * (uint64_t)row_key_len(r); /* in the row, the stub and the feed */
     }
     return k;
 }

@@ -172,7 +172,8 @@ void hf_store_begin(struct hf_store *s, uint64_t index, uint64_t term, int64_t s
     HF_ASSERT(index == s->meta.applied_index + 1);
     HF_ASSERT(term >= s->meta.applied_term);
     s->in_entry = true;
-    s->expiries_set = 0;
+    s->expiries_set = s->expiring_bytes = s->spent_bytes = 0;
+    s->has_steps = s->has_steps || hf_store_level(s) >= HF_LEVEL_STEPS;
     s->takes_turns = store_has_realms(s) && hf_store_level(s) >= HF_LEVEL_SHARES;
     s->deletions.is_on = s->deletions.is_on || hf_store_level(s) >= HF_LEVEL_REDIS_8; /* a level never falls */
     s->meta.applied_term = term;
@@ -422,6 +423,12 @@ bool hf_store_peek(struct hf_store *s, struct hf_slice key, struct hf_row *row)
     return is_found;
 }
 
+static void count_expiry(struct hf_store *s, struct hf_slice key)
+{
+    s->expiries_set++;
+    s->expiring_bytes += key.len;
+}
+
 void hf_store_put(struct hf_store *s, struct hf_slice key, const struct hf_row *row)
 {
     struct hf_slice stored = store_key(s, key);
@@ -435,7 +442,8 @@ void hf_store_put(struct hf_store *s, struct hf_slice key, const struct hf_row *
     HF_ASSERT(row->type != HF_TYPE_NONE && !type_has_items(row->type));
     HF_ASSERT(row->expires_at_ms >= 0);
     HF_ASSERT(row->lease == 0 || (leases_is_live(&s->leases, row->lease) && store_may_see_lease(s, row->lease)));
-    s->expiries_set += row->expires_at_ms != 0 || row->lease != 0;
+    if (row->expires_at_ms != 0 || row->lease != 0)
+        count_expiry(s, key);
     if (long_is_due(s, row->type, row->value.len)) {
         long_put(s, key, row);
         return;
@@ -480,7 +488,8 @@ static void touch(struct hf_store *s, struct hf_slice key, uint64_t version, int
         return;
     HF_ASSERT(cell);
     HF_ASSERT(store_is_live(s, row_expires(cell->row)));
-    s->expiries_set += expires != 0;
+    if (expires != 0)
+        count_expiry(s, key);
     if (meter_is_on(s))
         meter_count_row(&s->meter, cell->row, METERED_EXPIRY);
     strips = should_strip(s, cell->row);

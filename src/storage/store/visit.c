@@ -34,6 +34,7 @@ struct range {
     uint64_t n_enough; /* in a realm, the range ends early after more rows than this */
     bool has_dead;     /* also visit expired rows */
     bool has_pauses;
+    bool is_too_wide;  /* the names of its rows take too much memory, so some are missing */
     struct scan *scan; /* NULL: changes during a pause need not be hidden */
     struct hf_buf keys;
     struct found *rows;
@@ -59,6 +60,9 @@ static void add_found(struct range *g, uint64_t position, struct hf_slice key, e
 {
     struct found *r;
 
+    g->is_too_wide = g->s->realms.entered == 0 && g->keys.len >= STEP_NAMES_BYTES && g->to - g->from > 1;
+    if (g->is_too_wide)
+        return;
     if (g->n == g->cap) {
         g->cap = g->cap ? g->cap * 2 : 64;
         g->rows = hf_realloc(g->rows, g->cap * sizeof g->rows[0]);
@@ -100,7 +104,7 @@ static void gather_in_root(struct hf_store *s, struct range *g)
         sqlite3_bind_int64(st, 1, rowid_at(s->selected, g->from, 0));
         sqlite3_bind_int64(st, 2, rowid_at(s->selected, g->to - 1, STORE_ORDINAL_MAX));
     }
-    while (st && store_step(s, STMT_SCAN)) {
+    while (st && !g->is_too_wide && store_step(s, STMT_SCAN)) {
         struct hf_slice key = hf_slice(sqlite3_column_blob(st, 4), (size_t)sqlite3_column_bytes(st, 4));
         uint64_t position = (uint64_t)sqlite3_column_int64(st, 0) >> STORE_ORDINAL_BITS;
 
@@ -110,6 +114,8 @@ static void gather_in_root(struct hf_store *s, struct range *g)
             add_found(g, position, key, type_shown((enum hf_type)(sqlite3_column_int(st, 1) & (int)TYPE_MASK)),
                       (uint64_t)sqlite3_column_int64(st, 2), sqlite3_column_int64(st, 3));
     }
+    if (st && g->is_too_wide)
+        store_done(s, STMT_SCAN);
     /* Position 1 has the hashes of position 0, too. */
     cache_visit_changed(store_cache(s), g->from <= 1 ? 0 : g->from << shift, (g->to << shift) - 1, add_changed, g);
 }
@@ -119,13 +125,14 @@ static bool add_listed(void *range, uint64_t position, struct hf_slice name, con
     struct range *g = range;
 
     add_found(g, position, name, row->type, row->version, row->expires_at_ms);
-    return g->n <= g->n_enough;
+    return g->n <= g->n_enough && g->keys.len < STEP_NAMES_BYTES;
 }
 
 static void gather(struct hf_store *s, struct range *g)
 {
     g->n = 0;
     g->keys.len = 0;
+    g->is_too_wide = false;
     if (s->realms.entered != 0)
         g->to = directory_visit(s, realms_head(&s->realms)->keyspaces[s->number], g->from, g->to, add_listed, g);
     else
@@ -205,7 +212,12 @@ static uint64_t scan_until(struct hf_store *s, struct range *g, uint64_t cursor,
         g->from = g->to;
         g->to = end - g->from > width ? g->from + width : end;
         g->n_enough = hf_min_u64(count - hf_min_u64(count, visited), GATHER_ROWS_MAX);
-        gather(s, g);
+        for (gather(s, g); g->is_too_wide; gather(s, g)) {
+            width = (g->to - g->from + 3) / 4;
+            g->to = g->from + width;
+        }
+        if (g->n == 0) /* the long names may be behind */
+            width = hf_min_u64(2 * width, width_for(s, count));
         for (uint32_t i = 0, k; i < g->n && go_on; i = k) {
             is_full = visited != 0 && visited >= count; /* and more rows remain */
             if (is_full)

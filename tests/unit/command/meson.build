@@ -4,7 +4,7 @@ command_harness_lib = static_library('command_harness', files('harness.c', 'harn
 command_harness_dep = declare_dependency(link_whole: command_harness_lib, include_directories: include_directories('.'),
   dependencies: [base_dep, entry_dep, resp_dep, local_dep])
 store_model_lib = static_library('store_model', files('fake_hold.c', 'fake_pages.c', 'fake_size.c', 'fake_store.c', 'fake_strings.c',
-  'fake_lease_keys.c', 'fake_realms.c', 'fake_subscribers.c', 'fake_watch.c'), objects: store_lib.extract_objects('users.c'),
+  'fake_lease_keys.c', 'fake_realms.c', 'fake_steps.c', 'fake_subscribers.c', 'fake_watch.c'), objects: store_lib.extract_objects('users.c'),
   dependencies: [base_dep, check_library_dep])
 command_cases_lib = static_library('command_cases', files('payload.c', 'test_consistency.c', 'test_nest.c', 'test_txn.c',
   'test_decimal.c', 'test_eval.c', 'test_geo.c', 'test_hash.c', 'test_lease.c', 'test_member.c', 'test_once.c',

@@ -3,6 +3,7 @@
  * database 0. */
 #include "fixture.h"
 
+#include "base/mem.h"
 #include "base/util.h"
 #include "inspect/show.h"
 #include "store/internal.h"
@@ -516,6 +517,71 @@ START_TEST(test_queries_see_all_databases)
 }
 END_TEST
 
+/* ---- long names ------------------------------------------------------------------------------------ */
+
+#define LONG_NAME_BYTES (300u << 10) /* a step ends after four */
+#define LONG_NAMES      10u
+
+enum ending { BY_EXPIRY, BY_LEASE, BY_FIELD, BY_FLUSH, ENDINGS };
+
+static struct hf_store *open_with_long_names(const char *file, const char *level, enum ending ending)
+{
+    struct hf_store *s = open_with(file, 0);
+    char *name = hf_calloc(1, LONG_NAME_BYTES + 1);
+
+    memset(name, 'n', LONG_NAME_BYTES);
+    begin(s, 1);
+    hf_store_setting_put(s, hf_slice_str("level"), hf_slice_str(level));
+    ck_assert(hf_store_lease_put(s, &(struct hf_lease){LEASE, 5, 5}));
+    hf_store_select(s, 1);
+    put(s, "stays", "v", 0);
+    hf_store_select(s, 0);
+    for (unsigned i = 0; i < LONG_NAMES; i++) {
+        name[0] = (char)('a' + i);
+        if (ending == BY_FIELD)
+            put_field(s, name, "v", 5);
+        else
+            put(s, name, "v", ending == BY_EXPIRY ? 5 : 0);
+        if (ending == BY_LEASE)
+            hf_store_attach(s, hf_slice_str(name), 1, LEASE);
+    }
+    end(s);
+    hf_free(name);
+    return s;
+}
+
+/* One store has the keys in memory, and the other in its database. Level 8 deletes all at once. */
+START_TEST(test_long_names_end_a_step)
+{
+    enum ending ending = (enum ending)(_i % ENDINGS);
+    bool has_steps = _i < ENDINGS;
+    struct hf_store *both[] = {open_with_long_names("a.db", has_steps ? "9" : "8", ending),
+                               open_with_long_names("b.db", has_steps ? "9" : "8", ending)};
+
+    hf_store_close(both[1]);
+    both[1] = open_with("b.db", 0);
+    for (unsigned step = 1; step <= 3; step++) {
+        for (unsigned k = 0; k < 2; k++) {
+            unsigned n_seen = 0;
+
+            ck_assert_uint_eq(hf_store_scan(both[k], 0, 256, see, &n_seen), 0);
+            ck_assert_uint_eq(n_seen, step == 1 ? LONG_NAMES : ending == BY_FIELD ? hf_store_count(both[k]) : 0);
+            begin(both[k], 10);
+            if (ending == BY_FLUSH && step == 1)
+                ck_assert(hf_store_flush(both[k], 1u << 20));
+            hf_store_expire_each(both[k], 256);
+            end(both[k]);
+            ck_assert_uint_eq(hf_store_meta(both[k])->keys, has_steps && step < 3 ? 1 + LONG_NAMES - 4 * step : 1);
+        }
+        ck_assert_mem_eq(hf_store_meta(both[0])->digest, hf_store_meta(both[1])->digest, 16);
+    }
+    for (unsigned k = 0; k < 2; k++) {
+        ck_assert(hf_store_digest_is_right(both[k]));
+        hf_store_close(both[k]);
+    }
+}
+END_TEST
+
 Suite *suite_databases(void)
 {
     Suite *suite = suite_create("databases");
@@ -528,6 +594,7 @@ Suite *suite_databases(void)
     tcase_add_loop_test(seeded, test_databases_change_places, 0, 3);
     tcase_add_test(tc, test_places_are_put_back);
     tcase_add_loop_test(seeded, test_the_order_of_expiry_follows_from_the_log, 0, 2);
+    tcase_add_loop_test(tc, test_long_names_end_a_step, 0, 2 * ENDINGS);
     tcase_add_test(tc, test_a_damaged_table_of_databases_is_told);
     tcase_add_test(tc, test_a_file_of_the_released_version_is_database_0);
     tcase_add_test(tc, test_queries_see_all_databases);
