@@ -1,8 +1,11 @@
-/* delete.c: deletes dead realms and flushed keys in bounded steps, which the leader proposes (shard/reaper). */
+/* delete.c: deletes dead realms, flushed keys and condemned segments in bounded steps, which the leader proposes
+ * (shard/reaper). */
 #include "base/invariant.h"
 #include "base/mem.h"
 #include "command/common_head.h"
+#include "command/feed.h"
 #include "command/stored_map.h"
+#include "records/remote.h"
 #include "store/realm_garbage.h"
 #include "store/realm_grants.h"
 #include "store/realm_pages.h"
@@ -80,6 +83,8 @@ void tenant_apply_delete(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     if (!hf_reader_done(in))
         return;
     HF_INVARIANT(hf_store_entered(cx->store) == 0); /* without the map, no realm would wait for a split (R586) */
+    if (hf_segments_reap(cx->store, cx->records, cx->revision, STEP_ROWS) != 0)
+        hf_feed_broker(cx->feed, hf_slice_str("o!")); /* wakes the duty that deletes their objects */
     map = map_of(cx->store);
     if (hf_store_realm_next(cx->store, HF_REALMS_GARBAGE, realm) == 0)
         realm = 0;
@@ -137,7 +142,7 @@ struct hf_realms_due hf_realms_due(struct hf_store *s, int64_t now_ms)
     struct hf_map *map = map_of(s);
     struct hf_realm_note note;
 
-    due.can_delete = can_delete(s, map);
+    due.can_delete = can_delete(s, map) || hf_segments_reap(s, NULL, 0, 0) != 0;
     due.abandoned = find_abandoned(s, map, now_ms, &note);
     if (due.abandoned != 0)
         memcpy(due.tenant, note.tenant.ptr, hf_min_u64(note.tenant.len, HF_TENANT_NAME_MAX));

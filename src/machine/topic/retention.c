@@ -13,10 +13,11 @@
 /* ---- what to trim -------------------------------------------------------------------------------- */
 
 struct trim {
-    int64_t expired_ms; /* appends up to this time may go */
-    int64_t excess;     /* and so may this many bytes */
-    int64_t until;      /* but no open transaction */
-    int64_t first;      /* result */
+    int64_t expired_ms;  /* appends up to this time may go */
+    int64_t excess;      /* and so may this many bytes */
+    int64_t until;       /* but no open transaction */
+    int64_t first;       /* result */
+    uint32_t n_segments; /* result */
 };
 
 static bool takes(struct trim *t, int64_t last, int64_t bytes, int64_t last_ms)
@@ -32,6 +33,7 @@ static bool take_segment(void *data, const struct hf_item *item)
 {
     struct segment g = segment_decode(item);
 
+    ((struct trim *)data)->n_segments++;
     return takes(data, g.last, g.bytes, g.last_ms);
 }
 
@@ -64,6 +66,7 @@ static int64_t find_first(struct hf_visit *v, const struct topic *t, const struc
     if (!(ms >= 0 && hf_visit_is_due(v, p->oldest_ms + slack_ms, ms)) && (bytes < 0 || trim.excess <= bytes / 100))
         return p->first;
     hf_store_items_walk(v->store, PART(p, PART_SEGMENTS), 0, ITEMS_A_TRIM, false, take_segment, &trim);
+    v->work += trim.n_segments; /* the commands of a step may share an entry */
     hf_store_items_walk(v->store, blocks, part_rank(v->store, blocks, trim.first), ITEMS_A_TRIM, false, take_block,
                         &trim);
     if (part_rank(v->store, blocks, trim.first) == hf_store_items(v->store, blocks))

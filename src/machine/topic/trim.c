@@ -1,8 +1,13 @@
 /* trim.c: removes batches from the start of a partition. */
 #include "topic/handlers.h"
 
+#include "command/feed.h"
 #include "records/remote.h"
+#include "store/steps.h"
 #include "topic/realm.h"
+
+#define DROP_BYTES      8192u       /* a drop changes two leaves of the segment table */
+#define DROPS_BYTES_MAX (16u << 20) /* in one entry; shard/reaper drops the further segments */
 
 static bool add_block_bytes(void *data, const struct hf_item *item)
 {
@@ -23,7 +28,12 @@ static void refund(struct hf_store *s, int64_t block_bytes)
 
 static void drop_segment(struct hf_apply_ctx *cx, const struct segment *g)
 {
-    hf_segment_drop(cx->store, cx->records, cx->revision, g->id);
+    /* The offline tools have no budget, and no reaper. */
+    if (cx->budget.bytes == 0 || hf_store_spend(cx->store, DROP_BYTES, DROPS_BYTES_MAX) ||
+        hf_store_level(cx->store) < HF_LEVEL_STEPS)
+        hf_segment_drop(cx->store, cx->records, cx->revision, g->id);
+    else if (hf_segment_condemn(cx->store, cx->revision, g->id))
+        hf_feed_broker(cx->feed, HF_FEED_NAME_REALMS);
     if (g->is_charged)
         refund(cx->store, HF_SEGMENT_FILE_BYTES);
 }

@@ -1,5 +1,5 @@
-/* reaper.h: the leader's duty for realms: it deletes dead ones and flushed keys, and drops staged ones that were
- * abandoned. Without any of these it has no timer. Loop thread only. */
+/* reaper.h: the leader's duty for realms: it deletes dead ones, flushed keys and condemned segments, and drops
+ * staged ones that were abandoned. Without any of these it has no timer. Loop thread only. */
 #ifndef HF_REAPER_REAPER_H
 #define HF_REAPER_REAPER_H
 

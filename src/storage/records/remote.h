@@ -20,6 +20,11 @@ bool hf_segment_last_block(struct hf_store *s, uint64_t segment, struct hf_block
  * a shard drops the segment of another. */
 void hf_segment_make_local(struct hf_store *s, uint64_t version, uint64_t segment);
 
+/* Leaves a segment that no partition has any more to hf_segments_reap. Returns true if no other one is waiting. */
+bool hf_segment_condemn(struct hf_store *s, uint64_t version, uint64_t segment);
+/* Drops at most n_max of those segments. Returns how many were waiting before. */
+uint64_t hf_segments_reap(struct hf_store *s, struct hf_records_changes *changes, uint64_t version, uint64_t n_max);
+
 /* An object that no segment uses any more, and that remains to be deleted. */
 struct hf_abandoned_object {
     int64_t since_ms; /* log time */

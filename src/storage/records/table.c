@@ -1,10 +1,11 @@
-/* table.c: the segment table and the list of abandoned objects, two streams in the broker's database of the root.
+/* table.c: the segment table and the list of abandoned objects, streams in the broker's database of the root.
  * They cover the segments of all realms.
  *
  *   key  place      name
  *   f    0          u64 the next id
  *   f    segment    u8 0, u8 enum hf_segment_place, the name of the object
  *   f    segment    u8 1, big-endian u64 position, u32 length, 16 bytes hash
+ *   f-   version    big-endian u64 id of a segment that remains to be dropped
  *   o    log time   the name of an abandoned object
  *
  * The hash `o#` maps the ID of a key (tiered.h) to u64 objects of segments, u64 abandoned objects. Its items are never
@@ -21,6 +22,7 @@
 #include <stdio.h>
 
 #define TABLE     hf_slice_str(HF_SEGMENT_TABLE_KEY)
+#define CONDEMNED hf_slice_str("f-")
 #define ABANDONED hf_slice_str("o")
 #define KEY_USES  hf_slice_str("o#")
 
@@ -314,6 +316,32 @@ void hf_segment_drop(struct hf_store *s, struct hf_records_changes *changes, uin
             hf_buf_put_u64(&changes->released, segment);
     }
     leave(s, before);
+}
+
+bool hf_segment_condemn(struct hf_store *s, uint64_t version, uint64_t segment)
+{
+    struct selection before = enter(s);
+    bool is_first = hf_store_items(s, CONDEMNED) == 0;
+    uint8_t name[sizeof segment];
+
+    hf_store_u64(name, __builtin_bswap64(segment));
+    hf_store_stream_add(s, CONDEMNED, version, version, hf_slice(name, sizeof name));
+    leave(s, before);
+    return is_first;
+}
+
+uint64_t hf_segments_reap(struct hf_store *s, struct hf_records_changes *changes, uint64_t version, uint64_t n_max)
+{
+    struct selection before = enter(s);
+    uint64_t n_waiting = hf_store_items(s, CONDEMNED), n = 0;
+    struct hf_item item;
+
+    for (; n < n_max && hf_store_item_at(s, CONDEMNED, n, &item); n++)
+        hf_segment_drop(s, changes, version, __builtin_bswap64(hf_load_u64(item.name.ptr)));
+    if (n != 0)
+        hf_store_stream_cut(s, CONDEMNED, version, 0, n);
+    leave(s, before);
+    return n_waiting;
 }
 
 /* An id that the state has not assigned yet belongs to a later state: the journal or a copy will use the file. */

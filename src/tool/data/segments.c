@@ -65,6 +65,7 @@ static int fit_segments(void *data, struct hf_apply_ctx *cx)
         else
             hf_segment_make_local(cx->store, cx->revision, segment.id);
     }
+    (void)hf_segments_reap(cx->store, NULL, cx->revision, UINT64_MAX); /* their files may be missing */
     if (f->lost.len != 0) { /* they are local by now, so the new cluster will not delete their objects */
         hf_lost_describe(cx->store, f->lost, f->lost_text, LOST_TEXT_BYTES);
         hf_lost_drop(cx, f->lost);

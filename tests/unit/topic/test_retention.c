@@ -1,6 +1,9 @@
 /* test_retention.c: trims, and the leader's duty. A batch with one letter has 69 bytes. */
 #include "suites.h"
 
+#include "records/remote.h"
+#include "topic/visit.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -129,6 +132,58 @@ START_TEST(test_idle_producers_expire)
 }
 END_TEST
 
+START_TEST(test_the_segments_of_a_trim_count_towards_a_step)
+{
+    struct hf_reply commands = {0};
+    struct hf_visit v = {.store = fx.store,
+                         .subject = {.kind = HF_SUBJECT_PARTITION, .name = hf_slice_str("t")},
+                         .now_ms = fx.now_ms + 1,
+                         .out = &commands};
+    unsigned before;
+
+    expect("OK", "HF.TOPIC CREATE t SET retention.ms 0 SET segment.bytes 14");
+    for (int i = 0; i < 20; i++)
+        append("a");
+    before = hf_broker_enter(fx.store);
+    hf_topic_visit_retention(&v);
+    hf_store_select(fx.store, before);
+    ck_assert_uint_ge(v.work, 20);
+    hf_reply_free(&commands);
+}
+END_TEST
+
+/* With _i == 8, the entry drops all. */
+START_TEST(test_an_entry_leaves_further_segments_to_the_reaper)
+{
+    struct hf_buf payload = {0};
+    struct hf_reader in;
+
+    entry_begin();
+    hf_store_setting_put(fx.store, hf_slice_str("level"), hf_slice_str(_i == 8 ? "8" : "9"));
+    entry_end();
+    expect("OK", "HF.TOPIC CREATE t SET segment.bytes 14");
+    for (int i = 0; i < 2048 + 301; i++)
+        append("a");
+    hf_buf_put_slice(&payload, hf_slice_str("t"));
+    hf_buf_put_u64(&payload, 0);
+    hf_buf_put_u64(&payload, 2048 + 300);
+    in = hf_reader(hf_buf_slice(&payload));
+    entry_begin();
+    fx.cx.budget.bytes = 1u << 30;
+    hf_command_find_full(hf_slice_str("hf.topic|trim"))->apply(&fx.cx, &in, &(struct hf_reply){.discard = true});
+    entry_end();
+    ck_assert_str_eq(records(2348, false), "2348:a");
+    expect_part("first 2348 stable 2349 end 2349 bytes 69", "HF.TOPIC OFFSETS t");
+    ck_assert_uint_eq(count_segments(), _i == 8 ? 1 : 1 + 300);
+    entry_begin();
+    ck_assert_uint_eq(hf_segments_reap(fx.store, &fx.files, fx.cx.revision, 256), _i == 8 ? 0 : 300);
+    ck_assert_uint_eq(hf_segments_reap(fx.store, &fx.files, fx.cx.revision, 256), _i == 8 ? 0 : 44);
+    entry_end();
+    ck_assert_uint_eq(count_segments(), 1);
+    hf_buf_free(&payload);
+}
+END_TEST
+
 void add_retention_tests(TCase *tc)
 {
     tcase_add_test(tc, test_trim_into_blocks_and_the_tail);
@@ -138,4 +193,6 @@ void add_retention_tests(TCase *tc)
     tcase_add_test(tc, test_a_late_trim_does_nothing);
     tcase_add_test(tc, test_a_scan_continues_over_several_rounds);
     tcase_add_test(tc, test_idle_producers_expire);
+    tcase_add_test(tc, test_the_segments_of_a_trim_count_towards_a_step);
+    tcase_add_loop_test(tc, test_an_entry_leaves_further_segments_to_the_reaper, 8, 10);
 }
