@@ -337,7 +337,7 @@ static void apply_delete(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     else if (g.state != GROUP_EMPTY)
         hf_reply_error(out, ERR_BUSY);
     else if (topic.len != 0)
-        hf_reply_int(out, group_offsets_prune(&g, topic));
+        hf_reply_int(out, group_offsets_prune(&g, topic, &(bool){false}));
     else if (group_delete(&g) != HF_KAFKA_NONE)
         hf_reply_error(out, "GROUPBUSY an open transaction has offsets for the group");
     else

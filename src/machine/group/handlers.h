@@ -58,9 +58,11 @@ uint64_t group_offsets_count(const struct group *g);
 /* Calls cb for the offsets of existing topics, by topic and partition, until it returns false. cb may call the store,
  * which does not invalidate the commit. */
 void group_offsets_visit(const struct group *g, bool (*cb)(void *data, const struct group_commit *commit), void *data);
-/* Deletes the offsets of this topic, which may be empty, and of all deleted topics. Returns the number of the
- * former. */
-uint32_t group_offsets_prune(struct group *g, struct hf_slice topic);
+/* Deletes the offsets of this topic, which may be empty, and some of deleted topics. Returns the number of the former.
+ * *is_done is false if some of the latter may remain. */
+uint32_t group_offsets_prune(struct group *g, struct hf_slice topic, bool *is_done);
+/* Whether no offset belongs to a deleted topic. */
+bool group_offsets_are_current(const struct group *g);
 /* Returns the number of offsets after a committed one that are still in the partition. */
 int64_t group_lag_of(const struct group *g, const struct group_commit *commit, int64_t *end);
 

@@ -10,12 +10,15 @@
 #include "group/rebalance.h"
 #include "store/meter.h"
 #include "store/size.h"
+#include "store/steps.h"
 #include "topic/fence.h"
 #include "topic/realm.h"
 #include "topic/topic.h"
 
 #define NAME_SUFFIX_BYTES 5u
-#define FIXED_BYTES       36u /* of a value, before the metadata */
+#define LOADED_AT_ONCE    256u  /* offsets, in a search for those of deleted topics */
+#define PRUNED_MAX        2048u /* of those, in one command */
+#define FIXED_BYTES       36u   /* of a value, before the metadata */
 
 static struct hf_slice item_name(struct hf_slice topic, int32_t partition, struct group_text *name)
 {
@@ -169,11 +172,12 @@ static bool collect(void *data, const struct hf_item *item)
     return true;
 }
 
-static struct commits commits_load(const struct group *g, struct hf_slice key)
+/* Loads about `count` items from *cursor on, and advances it. */
+static struct commits commits_load(const struct group *g, struct hf_slice key, uint64_t *cursor, uint64_t count)
 {
     struct commits all = {0};
 
-    hf_store_items_visit(g->store, key, 0, UINT64_MAX, collect, &all.bytes);
+    *cursor = hf_store_items_visit(g->store, key, *cursor, count, collect, &all.bytes);
     all.at = group_sorted(&all.bytes, &all.n);
     (void)hf_store_charge(g->store, hf_sort_steps(all.n, all.bytes.len));
     return all;
@@ -213,7 +217,7 @@ uint64_t group_offsets_count(const struct group *g)
 void group_offsets_visit(const struct group *g, bool (*cb)(void *data, const struct group_commit *commit), void *data)
 {
     struct group_text key;
-    struct commits all = commits_load(g, group_key(g, "co", &key));
+    struct commits all = commits_load(g, group_key(g, "co", &key), &(uint64_t){0}, UINT64_MAX);
 
     for (size_t i = 0; i < all.n; i++) {
         struct group_commit c = commits_at(&all, i);
@@ -224,23 +228,51 @@ void group_offsets_visit(const struct group *g, bool (*cb)(void *data, const str
     commits_free(&all);
 }
 
-uint32_t group_offsets_prune(struct group *g, struct hf_slice topic)
+bool group_offsets_are_current(const struct group *g)
 {
+    struct group_text key;
+    bool are_current = true;
+    uint64_t cursor = 0;
+
+    do {
+        struct commits some = commits_load(g, group_key(g, "co", &key), &cursor, LOADED_AT_ONCE);
+
+        for (size_t i = 0; i < some.n && are_current; i++) {
+            struct group_commit c = commits_at(&some, i);
+
+            are_current = is_current(g, &some, &c);
+        }
+        commits_free(&some);
+    } while (cursor != 0 && are_current);
+    return are_current;
+}
+
+uint32_t group_offsets_prune(struct group *g, struct hf_slice topic, bool *is_done)
+{
+    bool has_steps = hf_store_level(g->store) >= HF_LEVEL_STEPS;
+    uint64_t cursor = 0, n_left = has_steps ? PRUNED_MAX : UINT64_MAX;
     struct group_text key, name;
-    struct commits all = commits_load(g, group_key(g, "co", &key));
     uint32_t n = 0;
 
-    for (size_t i = 0; i < all.n; i++) {
-        struct group_commit c = commits_at(&all, i);
-        bool is_live = is_current(g, &all, &c);
+    do {
+        struct commits some =
+            commits_load(g, group_key(g, "co", &key), &cursor, has_steps ? LOADED_AT_ONCE : UINT64_MAX);
 
-        if (is_live && !hf_slice_eq(c.at.topic, topic))
-            continue;
-        hf_store_item_del(g->store, group_text(&key), g->cx->revision, item_name(c.at.topic, c.at.partition, &name));
-        g->has_deletion = true;
-        n += is_live;
-    }
-    commits_free(&all);
+        for (size_t i = 0; i < some.n; i++) {
+            struct group_commit c = commits_at(&some, i);
+            bool is_live = is_current(g, &some, &c);
+
+            if (is_live ? !hf_slice_eq(c.at.topic, topic) : n_left == 0)
+                continue;
+            hf_store_item_del(g->store, group_text(&key), g->cx->revision,
+                              item_name(c.at.topic, c.at.partition, &name));
+            g->has_deletion = true;
+            n += is_live;
+            n_left -= !is_live;
+        }
+        commits_free(&some);
+    } while (cursor != 0 && (n_left != 0 || topic.len != 0));
+    *is_done = n_left != 0;
     return n;
 }
 
@@ -390,7 +422,7 @@ void hf_group_end_pending(struct hf_apply_ctx *cx, struct hf_slice group, int64_
     struct group g;
 
     group_open(&g, cx, group);
-    all = commits_load(&g, pending_key(&g, producer_id, &key));
+    all = commits_load(&g, pending_key(&g, producer_id, &key), &(uint64_t){0}, UINT64_MAX);
     for (size_t i = 0; i < all.n; i++) {
         struct group_commit c = commits_at(&all, i);
 

@@ -15,24 +15,16 @@ static int64_t retention_ms(struct hf_store *s)
     return hf_topic_cluster_number(s, HF_DEFAULT_OFFSETS_RETENTION);
 }
 
-static bool count_commit(void *data, const struct group_commit *commit)
-{
-    (void)commit;
-    ++*(uint64_t *)data;
-    return true;
-}
-
 /* Returns the time from which `sweep` would delete something, unless the group or a topic changes. A group is not swept
  * before that, so a quiet one causes no entries. */
 static int64_t useful_sweep_ms(struct hf_visit *v, const struct group *g)
 {
-    uint64_t n_offsets = group_offsets_count(g), n_current = 0;
+    uint64_t n_offsets = group_offsets_count(g);
     int64_t retention = retention_ms(g->store);
     struct group_text key;
 
-    group_offsets_visit(g, count_commit, &n_current);
     v->work += (uint32_t)n_offsets;
-    if (n_current != n_offsets)
+    if (!group_offsets_are_current(g))
         return 0;
     if (hf_store_items(g->store, group_key(g, "mm", &key)) != 0 || (n_offsets != 0 && retention == 0))
         return HF_VISIT_NEVER;
@@ -76,12 +68,12 @@ static void sweep(struct group *g, int64_t retention)
 {
     struct group_text key;
     int64_t idle_ms = g->cx->now_ms - g->active_ms;
-    bool has_expired = retention != 0 && idle_ms >= retention && idle_ms >= g->retention_ms;
+    bool has_expired = retention != 0 && idle_ms >= retention && idle_ms >= g->retention_ms, is_done;
 
-    group_offsets_prune(g, hf_slice(NULL, 0));
+    (void)group_offsets_prune(g, hf_slice(NULL, 0), &is_done);
     if (hf_store_items(g->store, group_key(g, "mm", &key)) == 0 && (has_expired || group_offsets_count(g) == 0))
         (void)group_delete(g);
-    g->sweep_ms = g->cx->now_ms + GROUP_SWEEP_MS;
+    g->sweep_ms = g->cx->now_ms + (is_done ? GROUP_SWEEP_MS : 0);
     g->is_changed = true;
 }
 
