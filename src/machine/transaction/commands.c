@@ -1,9 +1,11 @@
 /* commands.c: the internal commands of transactions. */
 #include "command/args.h"
+#include "command/budget.h"
 #include "command/common_head.h"
 #include "command/realm.h"
 #include "command/stored_map.h"
 #include "group/group.h"
+#include "store/steps.h"
 #include "topic/fence.h"
 #include "topic/realm.h"
 #include "topic/topic.h"
@@ -272,8 +274,8 @@ static int plan_offsets(struct hf_plan *plan, const struct hf_args *args)
 }
 
 /* Reads the fixed words. Returns the error for all partitions. */
-static enum hf_kafka_error begin_offsets(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_transaction *t,
-                                         struct hf_group_sender *sender)
+static enum hf_kafka_error begin_offsets(struct hf_apply_ctx *cx, struct hf_reader *in, uint32_t n,
+                                         struct hf_transaction *t, struct hf_group_sender *sender)
 {
     enum hf_kafka_error error = load_for_sender(cx, in, t);
     uint64_t seen = hf_read_u64(in);
@@ -290,6 +292,11 @@ static enum hf_kafka_error begin_offsets(struct hf_apply_ctx *cx, struct hf_read
         return HF_KAFKA_INVALID_TXN_STATE;
     if (seen < t->offsets_floor)
         return HF_KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+    /* The end of a transaction is atomic and is never refused, and it copies each offset twice. */
+    if (hf_store_level(cx->store) >= HF_LEVEL_STEPS)
+        t->offsets_bytes += (uint64_t)n * HF_TRANSACTION_MEMBER_BYTES + 2 * hf_reader_left(in);
+    if (t->offsets_bytes > hf_budget_of(cx->store).bytes)
+        return HF_KAFKA_INVALID_COMMIT_OFFSET_SIZE;
     t->offsets_floor = cx->revision;
     hf_transaction_save(cx, t);
     return hf_group_begin_pending(cx, sender);
@@ -301,7 +308,7 @@ static void apply_offsets(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
     uint32_t n = check_payload(*in, &offsets_form);
     struct hf_group_sender sender;
     struct hf_transaction t;
-    enum hf_kafka_error error = begin_offsets(cx, in, &t, &sender);
+    enum hf_kafka_error error = begin_offsets(cx, in, n, &t, &sender);
 
     begin_reply(cx, out, n);
     for (uint32_t i = 0; i < n; i++) {

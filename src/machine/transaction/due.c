@@ -10,17 +10,25 @@
 
 static void add_due(struct hf_visit *v, struct hf_slice set)
 {
+    uint8_t id[HF_TRANSACTIONAL_ID_BYTES_MAX];
+    struct hf_transaction t;
     struct hf_item item;
+    uint64_t work = 0;
 
-    for (uint32_t rank = 0; rank < IDS_A_VISIT && hf_store_item_at(v->store, set, rank, &item) &&
-                            hf_visit_is_due(v, (int64_t)hf_item_score(&item), 0);
+    for (uint32_t rank = 0;
+         rank < IDS_A_VISIT && work < HF_VISIT_STEP_WORK && hf_store_item_at(v->store, set, rank, &item) &&
+         hf_visit_is_due(v, (int64_t)hf_item_score(&item), 0);
          rank++) {
         hf_reply_array(v->out, 2);
         hf_reply_bulk_str(v->out, "_txn-expire");
         hf_reply_bulk(v->out, item.name);
         hf_visit_again(v, v->now_ms);
-        v->work++;
+        /* The commands of a step may share an entry. */
+        (void)hf_transaction_load(v->store, hf_slice(memcpy(id, item.name.ptr, item.name.len), item.name.len), &t);
+        work +=
+            1 + hf_transaction_partitions(v->store, &t) + t.n_groups + t.offsets_bytes / HF_TRANSACTION_MEMBER_BYTES;
     }
+    v->work += (uint32_t)hf_min_u64(work, HF_VISIT_STEP_WORK);
 }
 
 void hf_transaction_visit(struct hf_visit *v)

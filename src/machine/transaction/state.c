@@ -66,6 +66,7 @@ bool hf_transaction_load(struct hf_store *s, struct hf_slice id, struct hf_trans
     t->end_floor = hf_read_u64(&in);
     t->offsets_floor = hf_read_u64(&in);
     t->shards = hf_reader_left(&in) != 0 ? hf_read_u64(&in) : 0;
+    t->offsets_bytes = hf_reader_left(&in) != 0 ? hf_read_u64(&in) : 0;
     return true;
 }
 
@@ -83,8 +84,10 @@ void hf_transaction_save(struct hf_apply_ctx *cx, const struct hf_transaction *t
     hf_buf_put_u32(&value, t->n_groups);
     hf_buf_put_u64(&value, t->end_floor);
     hf_buf_put_u64(&value, t->offsets_floor);
-    if (t->shards != 0)
+    if (t->shards != 0 || t->offsets_bytes != 0)
         hf_buf_put_u64(&value, t->shards);
+    if (t->offsets_bytes != 0)
+        hf_buf_put_u64(&value, t->offsets_bytes);
     hf_store_put(cx->store, key_of(&key, KEY_ROW, t->id),
                  &(struct hf_row){.type = HF_TYPE_STRING, .version = cx->revision, .value = hf_buf_slice(&value)});
     hf_buf_free(&value);
@@ -278,6 +281,7 @@ void hf_transaction_end(struct hf_apply_ctx *cx, struct hf_transaction *t, bool 
     if (!is_commit && t->n_groups > 0)
         t->offsets_floor = cx->revision;
     t->n_groups = 0;
+    t->offsets_bytes = 0;
     set_state(cx, t, is_commit ? HF_TRANSACTION_COMMITTED : HF_TRANSACTION_ABORTED);
 }
 

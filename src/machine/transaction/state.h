@@ -14,6 +14,8 @@
 #define HF_TRANSACTIONS_OPEN hf_slice("xo", 2)
 #define HF_TRANSACTIONS_IDLE hf_slice("xi", 2)
 
+#define HF_TRANSACTION_MEMBER_BYTES 256u /* the memory for ending an offset, without its payload */
+
 /* The numbers are stored. */
 enum hf_transaction_state {
     HF_TRANSACTION_NONE = 0, /* no transaction has begun in this epoch */
@@ -36,6 +38,7 @@ struct hf_transaction {
     uint32_t n_groups;                 /* in the open transaction */
     uint64_t end_floor, offsets_floor; /* a request with a lower `seen` may be a delayed one */
     uint64_t shards; /* a bit for each that has a partition of the last transaction that ended; stored unless it is 0 */
+    uint64_t offsets_bytes; /* the memory for ending the offsets of the open transaction; likewise */
 };
 
 /* Returns false if the id is unknown. The row is then zeroed but for the id. */

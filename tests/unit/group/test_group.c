@@ -4,10 +4,13 @@
 
 #include "base/mem.h"
 #include "group/visit.h"
+#include "store/items.h"
+#include "transaction/transaction.h"
 #include "unit/topic/visits.h"
 #include "value/read.h"
 
 #include <check.h>
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -458,6 +461,93 @@ START_TEST(test_a_commit_is_atomic_with_keys)
 }
 END_TEST
 
+static uint64_t count_stored_offsets(void)
+{
+    unsigned before = hf_broker_enter(h.store);
+    uint64_t n = hf_store_items(h.store, hf_slice_str("cog"));
+
+    hf_store_select(h.store, before);
+    return n;
+}
+
+/* Level 8 deletes them all at once. */
+START_TEST(test_a_tick_deletes_some_offsets_of_deleted_topics)
+{
+    ask("_level %d", _i);
+    ASK("OK", "HF.TOPIC CREATE gone PARTITIONS 2500");
+    ask("HF.GROUP RESET g gone FIRST");
+    ASK("OK", "HF.GROUP COMMIT g t 0 9");
+    ASK("1", "HF.TOPIC DELETE gone");
+    ck_assert_uint_eq(count_stored_offsets(), 2501);
+    pass(HOUR_MS);
+    ck_assert_uint_eq(count_stored_offsets(), _i == 8 ? 1 : 2501 - 2048);
+    pass(0);
+    ck_assert_uint_eq(count_stored_offsets(), 1);
+    ASK("9", "HF.GROUP OFFSET g t 0");
+}
+END_TEST
+
+/* Returns the producer of a new transaction that has the group g. */
+static long long begin_transaction(const char *id)
+{
+    long long producer = strtoll(ask("_txn-init %s -1 -1 60000", id) + strlen("[0 "), NULL, 10);
+
+    HAS(" 0]", "_txn-add-group %s %lld 0 g", id, producer);
+    return producer;
+}
+
+/* Sends an offset with 4,000 bytes of metadata. */
+static bool sends_offset(const char *id, long long producer)
+{
+    return strstr(ask("_txn-offsets %s %lld 0 %" PRId64 " g '' '' -1 t 0 7 -1 %04000d", id, producer, INT64_MAX, 0),
+                  " 0]");
+}
+
+START_TEST(test_the_offsets_of_a_transaction_fit_into_apply_memory)
+{
+    long long producer;
+    unsigned n = 0;
+
+    ask("_level %d", _i);
+    ASK("OK", "_setting config.apply-memory 100000");
+    producer = begin_transaction("x");
+    while (n < 20 && sends_offset("x", producer))
+        n++;
+    ck_assert_uint_eq(n, _i == 8 ? 20 : 12);
+    HAS(" 0]", "_txn-end x %lld 0 %" PRId64 " 1", producer, INT64_MAX);
+    ASK("7", "HF.GROUP OFFSET g t 0");
+    HAS(" 0]", "_txn-add-group x %lld 0 g", producer);
+    ck_assert(sends_offset("x", producer));
+}
+END_TEST
+
+START_TEST(test_a_large_transaction_ends_a_step_of_timeouts)
+{
+    struct hf_reply commands = {0};
+    struct hf_visit v = {.store = h.store, .due_ms = HF_VISIT_NEVER, .out = &commands};
+    struct hf_reader in;
+    long long producer;
+    unsigned before;
+
+    ask("_level %u", HF_LEVEL_MAX);
+    producer = begin_transaction("large");
+    for (unsigned i = 0; i < 40; i++)
+        ck_assert(sends_offset("large", producer));
+    h.clock_ms++;
+    (void)begin_transaction("small");
+    v.now_ms = h.clock_ms + HOUR_MS;
+    before = hf_broker_enter(h.store);
+    hf_transaction_visit(&v);
+    hf_store_select(h.store, before);
+    in = hf_reader(hf_buf_slice(&commands.buf));
+    ck_assert_uint_eq(hf_take_array(&in), 2);
+    (void)hf_take_bulk(&in);
+    ck_assert(hf_slice_is(hf_take_bulk(&in), "large") && hf_reader_done(&in));
+    ck_assert(v.work >= HF_VISIT_STEP_WORK && v.due_ms == v.now_ms);
+    hf_reply_free(&commands);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("group");
@@ -486,6 +576,9 @@ int main(void)
     tcase_add_test(tc, test_a_scan_lists_each_group_once);
     tcase_add_test(tc, test_a_quiet_group_needs_no_tick_until_it_expires);
     tcase_add_test(tc, test_a_commit_is_atomic_with_keys);
+    tcase_add_loop_test(tc, test_a_tick_deletes_some_offsets_of_deleted_topics, 8, 10);
+    tcase_add_loop_test(tc, test_the_offsets_of_a_transaction_fit_into_apply_memory, 8, 10);
+    tcase_add_test(tc, test_a_large_transaction_ends_a_step_of_timeouts);
     suite_add_tcase(suite, tc);
     srunner_run_all(runner, CK_NORMAL);
     n_failed = srunner_ntests_failed(runner);
