@@ -580,7 +580,7 @@ static void apply_flushdb(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
 {
     hf_apply_payload_end(in, "flushdb");
     report_garbage(cx);
-    if (hf_store_flush(cx->store, cx->budget.bytes))
+    if (hf_store_clear_selected(cx->store, cx->budget.bytes))
         hf_reply_ok(out);
     else if (hf_store_level(cx->store) >= HF_LEVEL_STEPS)
         hf_reply_error(out, "ERR nothing was deleted: nearly all databases contain keys or are being flushed, and this "

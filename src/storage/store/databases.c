@@ -348,12 +348,7 @@ bool hf_store_reserve(struct hf_store *s, unsigned database, uint64_t bytes_max)
     return true;
 }
 
-bool hf_store_clear_selected(struct hf_store *s)
-{
-    return hf_store_flush(s, 0);
-}
-
-bool hf_store_flush(struct hf_store *s, uint64_t bytes_max)
+bool hf_store_clear_selected(struct hf_store *s, uint64_t bytes_max)
 {
     uint64_t keys, others = 0;
     unsigned unused;

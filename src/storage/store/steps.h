@@ -9,12 +9,9 @@
 
 #include "store/store.h"
 
-#define HF_LEVEL_STEPS HF_LEVEL_NO_WAIVERS
 /* Adds to the memory for this entry's deletions at once. Returns false and does nothing if it would exceed bytes_max.
  */
 bool hf_store_spend(struct hf_store *s, uint64_t bytes, uint64_t bytes_max);
-/* Like hf_store_clear_selected. Returns false and does nothing if that needs more memory. */
-bool hf_store_flush(struct hf_store *s, uint64_t bytes_max);
 /* Whether hf_store_reserve can fail. */
 bool hf_store_is_emptying(const struct hf_store *s);
 /* Call before keys are added to a database. Returns false if it has no place yet. If they are added regardless, the

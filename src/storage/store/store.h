@@ -55,7 +55,8 @@ void hf_store_begin(struct hf_store *s, uint64_t index, uint64_t term, int64_t s
  * key, item), sessions. Returns their number; a session, or a lease without keys, counts as one. Every entry below
  * HF_LEVEL_EXPIRY_PACE calls it once. */
 unsigned hf_store_expire(struct hf_store *s, unsigned n_max);
-/* The same with n_max for each of the four kinds, so that a backlog of keys does not delay leases and sessions. */
+/* The same with n_max for each of the four kinds, so that a backlog of keys does not delay leases and sessions. From
+ * HF_LEVEL_STEPS on, long names end a kind earlier. */
 void hf_store_expire_each(struct hf_store *s, uint64_t n_max);
 /* The number of times this entry has written a key, item, lease or session with an expiry, including undone writes. */
 uint64_t hf_store_expiries_set(const struct hf_store *s);
@@ -109,8 +110,9 @@ bool hf_store_del(struct hf_store *s, struct hf_slice key);
 /* Deletes the keys of all databases except HF_DATABASE_BROKER in O(1). */
 void hf_store_clear(struct hf_store *s);
 /* Deletes the keys of the selected database. For many keys it takes O(1), and each later entry removes a few rows.
- * Returns false and does nothing if there are more than a million keys and no database is unused. */
-bool hf_store_clear_selected(struct hf_store *s);
+ * Returns false and does nothing if too few databases are unused, and the keys are too many to delete at once: more
+ * than a million, or beyond bytes_max (steps.h). */
+bool hf_store_clear_selected(struct hf_store *s, uint64_t bytes_max);
 /* The number of rows in the selected database, including expired ones that are not deleted yet. */
 uint64_t hf_store_count(const struct hf_store *s);
 /* The number of keys with an expiry. */

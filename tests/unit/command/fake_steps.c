@@ -7,12 +7,6 @@ bool hf_store_spend(struct hf_store *s, uint64_t bytes, uint64_t bytes_max)
     return bytes <= bytes_max;
 }
 
-bool hf_store_flush(struct hf_store *s, uint64_t bytes_max)
-{
-    (void)bytes_max;
-    return hf_store_clear_selected(s);
-}
-
 bool hf_store_is_emptying(const struct hf_store *s)
 {
     (void)s;

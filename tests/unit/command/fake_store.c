@@ -674,8 +674,9 @@ void hf_store_clear(struct hf_store *s)
     remove_up_to(s, HF_DATABASES_MAX - 1);
 }
 
-bool hf_store_clear_selected(struct hf_store *s)
+bool hf_store_clear_selected(struct hf_store *s, uint64_t bytes_max)
 {
+    (void)bytes_max;
     HF_ASSERT(s->is_applying);
     end_loans(s);
     while (s->n > 0)

@@ -201,7 +201,7 @@ static void change_shelves(struct hf_store *s, struct shelves *m, uint64_t rnd)
         m->value[b] = value;
     } else if (m->n[a] != 0) {
         hf_store_select(s, a);
-        ck_assert(hf_store_clear_selected(s));
+        ck_assert(hf_store_clear_selected(s, 0));
         hf_store_select(s, 0);
         m->n[a] = 0;
     } else {
@@ -270,7 +270,7 @@ START_TEST(test_places_are_put_back)
         hf_store_save(s);
         hf_store_swap_databases(s, 0, 5);
         hf_store_select(s, 5);
-        ck_assert(hf_store_clear_selected(s));
+        ck_assert(hf_store_clear_selected(s, 0));
         hf_store_select(s, 15);
         put(s, "k", "v", 0);
         if (round == 1)
@@ -568,7 +568,7 @@ START_TEST(test_long_names_end_a_step)
             ck_assert_uint_eq(n_seen, step == 1 ? LONG_NAMES : ending == BY_FIELD ? hf_store_count(both[k]) : 0);
             begin(both[k], 10);
             if (ending == BY_FLUSH && step == 1)
-                ck_assert(hf_store_flush(both[k], 1u << 20));
+                ck_assert(hf_store_clear_selected(both[k], 1u << 20));
             hf_store_expire_each(both[k], 256);
             end(both[k]);
             ck_assert_uint_eq(hf_store_meta(both[k])->keys, has_steps && step < 3 ? 1 + LONG_NAMES - 4 * step : 1);

@@ -200,7 +200,7 @@ static void change_databases(struct turn *t, struct realm *r, unsigned d)
         memset(r->keys, 0, BROKER * sizeof r->keys[0]);
         break;
     case 1:
-        ck_assert(hf_store_clear_selected(t->s));
+        ck_assert(hf_store_clear_selected(t->s, 0));
         memset(r->keys[d], 0, sizeof r->keys[d]);
         break;
     default:

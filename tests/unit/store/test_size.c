@@ -56,7 +56,7 @@ static void change(struct hf_store *s, struct hf_prng *p)
     if (what == 0)
         hf_store_clear(s);
     else if (what < 3)
-        ck_assert(hf_store_clear_selected(s));
+        ck_assert(hf_store_clear_selected(s, 0));
     else if (what < 8)
         hf_store_swap_databases(s, 0, 1 + what % (DATABASES - 1));
     else
@@ -175,7 +175,7 @@ START_TEST(test_size_is_stored_from_level_5_and_omits_a_flushed_database)
     ck_assert_uint_eq(hf_store_size(s).bytes, bytes);
 
     begin(s, 4);
-    ck_assert(hf_store_clear_selected(s));
+    ck_assert(hf_store_clear_selected(s, 0));
     end(s);
     ck_assert_uint_gt(hf_store_meta(s)->keys, 1000);
     ck_assert_uint_eq(hf_store_size(s).bytes, HF_SIZE_PER_KEY + 2);
