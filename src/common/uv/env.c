@@ -9,8 +9,10 @@
  *                                    arm the timer, go to sleep
  *
  * Deferred work consists of the `done` callbacks of executors, calls from other threads, and tasks. It is repeated
- * until none is left, for at most ROUNDS_MAX rounds. The check phase follows the delivery of all input of the turn. The
+ * until none is left, for at most ROUNDS_MAX rounds or about a stint (base/stint.h), which also limits the timers of a
+ * turn. The check phase follows the delivery of all input of the turn. The
  * prepare phase runs what timers and close callbacks have posted, so that no work is pending while the loop blocks. */
+#include "base/stint.h"
 #include "uv/internal.h"
 
 #include <errno.h>
@@ -22,6 +24,9 @@
 /* A task that posts itself for ever must not keep the sockets from being read: after so many rounds the loop
  * polls (without blocking) in between. */
 #define ROUNDS_MAX 32
+/* A request needs so many rounds and one batch of finished jobs. Only further ones are timed. */
+#define ROUNDS_UNTIMED 8
+#define TIMER_ITEMS    16u /* of a stint */
 /* The heap runs on CLOCK_BOOTTIME, libuv on CLOCK_MONOTONIC. After a suspend the former has jumped ahead: look
  * at it at least this often. */
 #define ARM_MS_MAX 1000
@@ -103,6 +108,7 @@ static void run_timers(struct uv_env *e, struct hf_timer_heap *heap)
 {
     uint64_t now = env_boot_ms(&e->env);
     uint64_t end_seq = heap->next_seq;
+    struct hf_stint stint = {0};
     struct hf_timer *t;
 
     /* Timers that the callbacks start with no delay wait for the next turn. They are due not before `now` and
@@ -110,6 +116,8 @@ static void run_timers(struct uv_env *e, struct hf_timer_heap *heap)
     while ((t = hf_timer_heap_first(heap)) != NULL && t->due_ms <= now && t->seq < end_seq) {
         hf_timer_heap_remove(heap, t);
         t->cb(t);
+        if (hf_stint_count(&stint, &e->env, TIMER_ITEMS))
+            break;
     }
 }
 
@@ -276,16 +284,23 @@ static void run_calls(struct uv_call *call)
 
 static void run_deferred(struct uv_env *e, bool may_sleep)
 {
-    for (int round = 0; round < ROUNDS_MAX; round++) {
+    uint64_t began_ns = 0;
+
+    for (int round = 0, n_batches = 0; round < ROUNDS_MAX; round++) {
         struct uv_call *calls;
         /* Marked asleep only when no task waits either: then this was the last round. */
         bool has_any = take_brought(e, &calls, may_sleep && e->n_tasks == 0 && !e->stopped);
 
         if (!has_any && e->n_tasks == 0)
             return;
+        n_batches += has_any;
+        if (began_ns == 0 && (n_batches > 1 || round >= ROUNDS_UNTIMED))
+            began_ns = env_boot_ns(&e->env);
         hf_uv_executor_run_done(e);
         run_calls(calls);
         run_task_round(e);
+        if (began_ns != 0 && env_boot_ns(&e->env) - began_ns >= HF_STINT_NS)
+            return;
     }
 }
 
@@ -304,7 +319,7 @@ static void on_prepare(uv_prepare_t *handle)
     pthread_mutex_lock(&e->lock);
     asleep = e->asleep;
     pthread_mutex_unlock(&e->lock);
-    /* Cut off by ROUNDS_MAX (or woken since): poll without blocking, the check phase goes on. */
+    /* Cut off (or woken since): poll without blocking, the check phase goes on. */
     if (asleep)
         uv_idle_stop(&e->idle);
     else

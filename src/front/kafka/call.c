@@ -484,15 +484,13 @@ static void stop_waiting(struct hf_kafka_flight *f)
     struct hf_env *env = f->call.session->env;
 
     env->timer_stop(env, &f->wait_timer);
-    env->unpost(env, &f->wait_task);
+    f->is_woken = false;
     f->conn->kafka->n_waiting--;
     f->state = HF_KAFKA_IN_STEP;
 }
 
-static void on_woken(struct hf_task *task)
+void hf_kafka_call_resume(struct hf_kafka_flight *f)
 {
-    struct hf_kafka_flight *f = task->data;
-
     stop_waiting(f);
     f->next_step(&f->call);
 }
@@ -506,8 +504,10 @@ void hf_kafka_wake(struct hf_kafka_call *call)
 {
     struct hf_kafka_flight *f = hf_kafka_flight_of(call);
 
-    if (f->state == HF_KAFKA_WAITING)
-        call->session->env->post(call->session->env, &f->wait_task);
+    if (f->state != HF_KAFKA_WAITING || f->is_woken)
+        return;
+    f->is_woken = f->conn->has_woken = true;
+    hf_kafka_conn_wake(f->conn);
 }
 
 void hf_kafka_keep(struct hf_kafka_call *call)
@@ -530,7 +530,6 @@ void hf_kafka_wait(struct hf_kafka_call *call, uint64_t ms, hf_kafka_step *next)
     f->news = NULL;
     f->next_step = next;
     f->wait_timer = (struct hf_timer){.data = call, .cb = on_wait_timer};
-    f->wait_task = (struct hf_task){.data = f, .cb = on_woken};
     f->state = HF_KAFKA_WAITING;
     f->conn->kafka->n_waiting++;
     if (ms != 0)

@@ -13,6 +13,8 @@
 #define CALL_BYTES_MAX   (8u << 20)   /* the frames of pipelined calls */
 #define UNREAD_BYTES_MAX (256u << 10)
 #define CALLS_A_WAKE     64u
+#define TASK_ITEMS       32u /* of a stint */
+#define ITEM_BYTES       16u
 /* How long a client may be silent in the middle of a frame, or leave its responses unread. */
 #define STALLED_MS 120000u
 /* How long a client that has closed its side may wait for a response. */
@@ -255,12 +257,23 @@ static bool has_lost_user(const struct hf_kafka_conn *c)
     return c->session.login.user != NULL && c->session.login.user->acl == NULL;
 }
 
-static void attend(struct hf_task *task)
+static void resume_woken(struct hf_kafka_conn *c)
 {
-    struct hf_kafka_conn *c = task->data;
-    uint32_t former = hf_payer_use(c->account.holder.payer);
-    bool is_open = !c->session.client.killed && !has_lost_user(c) && send_responses(c);
+    c->has_woken = false;
+    for (struct hf_kafka_flight *f = c->first_call; f != NULL; f = f->next)
+        if (f->is_woken)
+            hf_kafka_call_resume(f);
+}
 
+static bool attend(struct hf_chore *chore)
+{
+    struct hf_kafka_conn *c = HF_CONTAINER_OF(chore, struct hf_kafka_conn, chore);
+    uint32_t former = hf_payer_use(c->account.holder.payer);
+    bool is_open = !c->session.client.killed && !has_lost_user(c);
+
+    if (is_open && c->has_woken)
+        resume_woken(c);
+    is_open = is_open && send_responses(c);
     hf_account_update(&c->account);
     is_open &= !c->account.is_evicted;
     if (is_open && c->notice != NULL)
@@ -281,6 +294,32 @@ static void attend(struct hf_task *task)
     else
         pause_if_full(c);
     (void)hf_payer_use(former);
+    return true;
+}
+
+static struct hf_dispatcher *dispatcher_of(const struct hf_kafka_conn *c)
+{
+    return hf_broker_parts(c->session.broker)->dispatcher;
+}
+
+/* The work grows with the partitions of a request, and so with its size, except for the records of a producer. */
+static void on_task(struct hf_task *task)
+{
+    struct hf_kafka_conn *c = task->data;
+    const struct hf_kafka_flight *f = c->first_call != NULL ? c->first_call : c->first_waiting;
+    uint64_t realm = c->session.client.realm,
+             items = f != NULL && !is_pipelined(f->call.api) ? f->size / ITEM_BYTES : 0;
+
+    c->chore.realm = items != 0 ? realm : 0;
+    if (!hf_chore_defer(dispatcher_of(c), &c->chore, hf_chore_account(realm, c->session.login.user),
+                        TASK_ITEMS + items))
+        (void)attend(&c->chore);
+}
+
+static void kill_client(struct hf_login *l)
+{
+    l->client->killed = true;
+    hf_kafka_conn_wake(HF_CONTAINER_OF(l, struct hf_kafka_conn, session.login));
 }
 
 /* on_end does not arrive while the queue of requests is full. */
@@ -314,8 +353,8 @@ void hf_kafka_conn_tick(struct hf_kafka_conn *c, uint64_t now_ms)
     }
     if (hf_login_is_overdue(&c->session.login, now_ms) || has_lost_user(c) || (is_stalled && quiet_ms >= STALLED_MS) ||
         is_abandoned(c, quiet_ms) || (idle_ms != 0 && c->first_call == NULL && quiet_ms >= idle_ms))
-        hf_kafka_conn_close(c, false);
-    else if (c->stale.is_refused) /* only a new connection proves that a request is new */
+        kill_client(&c->session.login); /* thousands may be due */
+    else if (c->stale.is_refused)       /* only a new connection proves that a request is new */
         hf_kafka_conn_wind_down(c);
 }
 
@@ -336,6 +375,7 @@ static void leave(struct hf_kafka_conn *c)
 {
     c->is_closing = true;
     c->session.env->unpost(c->session.env, &c->task);
+    hf_chore_cancel(dispatcher_of(c), &c->chore);
     for (struct hf_kafka_flight *f = c->first_call, *next; f != NULL; f = next) {
         next = f->next;
         hf_kafka_call_abandon(f);
@@ -371,12 +411,6 @@ static void on_drain(struct hf_stream *s)
 static void on_admitted(struct hf_login *l)
 {
     hf_kafka_conn_wake(HF_CONTAINER_OF(l, struct hf_kafka_conn, session.login));
-}
-
-static void kill_client(struct hf_login *l)
-{
-    l->client->killed = true;
-    on_admitted(l);
 }
 
 static enum hf_client_use use_of(struct hf_login *l)
@@ -424,7 +458,8 @@ void hf_kafka_conn_accept(struct hf_kafka *kafka, enum hf_kafka_listener listene
     *c = (struct hf_kafka_conn){.session = kafka->common,
                                 .kafka = kafka,
                                 .route = hf_route_open(kafka->router),
-                                .task = {.data = c, .cb = attend},
+                                .task = {.data = c, .cb = on_task},
+                                .chore.run = attend,
                                 .listener = listener,
                                 .stale = hf_stale_new_client(kafka->common.broker)};
     c->seen_revision = committed > kafka->noted_revision ? committed : kafka->noted_revision;

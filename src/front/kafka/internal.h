@@ -16,6 +16,7 @@
 #include "base/codec.h"
 #include "base/table.h"
 #include "broker/stale.h"
+#include "dispatch/chore.h"
 #include "kafka/api.h"
 #include "kafka/codec.h"
 #include "kafka/kafka.h"
@@ -111,6 +112,7 @@ struct hf_kafka_conn {
     struct hf_route *route;
     struct hf_account account;
     struct hf_task task;
+    struct hf_chore chore; /* the deferred task */
     enum hf_kafka_listener listener;
     struct hf_stale_client stale;
     struct hf_list fetch_sessions;
@@ -125,6 +127,7 @@ struct hf_kafka_conn {
     uint64_t received_at_tick;
     uint64_t active_ms; /* the last input or output */
     bool is_paused, is_closing, has_checked_certificate;
+    bool has_woken;      /* some call is woken */
     bool is_bound;       /* session.realm is set */
     bool has_noted;      /* seen_revision is that of a response */
     bool is_settled;     /* it is winding down, and all appends have been answered */
@@ -156,7 +159,7 @@ struct hf_kafka_flight {
     hf_kafka_step *next_step, *work, *admitted;
     struct hf_job job;
     struct hf_timer wait_timer;
-    struct hf_task wait_task;
+    bool is_woken;
     struct hf_kafka_arena kept_arena;   /* of hf_kafka_keep */
     const struct hf_command *candidate; /* of hf_kafka_admit */
     struct hf_args candidate_args;
@@ -224,6 +227,8 @@ void hf_kafka_call_start(struct hf_kafka_flight *f);
 void hf_kafka_call_conclude(struct hf_kafka_flight *f);
 /* Any thread. */
 void hf_kafka_call_free(struct hf_kafka_flight *f);
+/* Runs the next step of a call that is woken. */
+void hf_kafka_call_resume(struct hf_kafka_flight *f);
 /* The connection is closing. Frees the call, unless the route or the worker has it. */
 void hf_kafka_call_abandon(struct hf_kafka_flight *f);
 /* For hf_route_set_guard. */

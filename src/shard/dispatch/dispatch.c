@@ -25,6 +25,9 @@
 #include <inttypes.h>
 
 #define POLL_MS 10u
+/* In the items of a stint: the replies of a lane cost a system call later, and a large command costs its words. */
+#define REPLY_ITEMS     64u
+#define SMALL_WORDS_MAX 32u
 
 /* ---- lists -------------------------------------------------------------------------------------------- */
 
@@ -242,57 +245,103 @@ static void count_command(struct hf_dispatcher *d, struct hf_dispatch_req *req)
     hf_histogram_record(f->duration_us, req->duration_us);
 }
 
-/* Delivers the finished commands: to on_answer in front/redis/request.c for a Redis client, or to the client's node.
- * The accounting comes first, because each of the last three branches may free the request. */
-static void hand_out(struct hf_dispatcher *d)
+static void count_words(struct hf_dispatcher *d, const struct hf_dispatch_req *req)
+{
+    if (req->args.n > SMALL_WORDS_MAX)
+        d->chores.stint.items += req->args.n;
+}
+
+/* Returns true if the lane's chore, which begins with this command, is now in the backlog. A tenant owes no time for
+ * small commands, or else a pipeline would be throttled. */
+static bool defer(struct hf_lane *lane, struct hf_chore *chore, const struct hf_dispatch_req *req)
+{
+    uint64_t realm = req->context.carrier.realm;
+    uint64_t account = hf_chore_account(realm, req->user ? req->user : lane->turn.user);
+
+    if (chore->node.user == NULL && !hf_chore_must_wait(lane->d, account))
+        return false;
+    chore->realm = req->args.n > SMALL_WORDS_MAX ? realm : 0;
+    hf_chore_append(lane->d, chore, account);
+    return true;
+}
+
+/* Delivers a finished command: to on_answer in front/redis/request.c for a Redis client, or to the client's node. The
+ * accounting comes first, because each of the last three branches may free the request. */
+static inline void deliver(struct hf_dispatcher *d, struct hf_dispatch_req *req, uint64_t now_ns)
+{
+    struct hf_lane *lane = req->lane;
+
+    HF_ASSERT(req->state == REQ_DONE && lane->n > 0);
+    (void)hf_payer_use(hf_lane_payer(lane));
+    count_words(d, req);
+    lane->n--;
+    if (lane->is_full || lane->is_closed)
+        make_ready(lane);
+    req->duration_us = (now_ns - req->started_ns) / 1000;
+    if (lane->n == 0 && lane->owner && lane->owner->wants_empty)
+        lane->owner->on_empty(lane->owner);
+    hf_free(req->wrapped);
+    req->wrapped = NULL;
+    if (req->resumed)
+        hf_dispatch_restore_pipeline(req);
+    if ((req->claim.held_bytes | req->claim.wanted_bytes) != 0 || req->reply.buf.len > HF_CLAIM_FREE_BYTES)
+        hf_dispatch_end_claim(req);
+    req->reply.claim = NULL;
+    if (req->end == END_MISROUTED && hf_dispatch_pass_to_owner(req))
+        return;
+    if (!lane->is_remote && !req->is_part)
+        hf_dispatch_meter_request(req);
+    if (req->user)
+        hf_rights_release(req->user);
+    req->user = NULL;
+    if (!lane->is_remote) {
+        count_command(d, req);
+        if (req->context.trace != 0)
+            hf_dispatch_trace_end(req, now_ns);
+    }
+    if (lane->is_closed) {
+        hf_reply_free(&req->reply);
+        if (lane->release && !req->is_part)
+            lane->release(req);
+        else
+            hf_free(req);
+    } else if (lane->is_remote) {
+        hf_dispatch_answer_remote(req);
+    } else {
+        req->cb(req);
+    }
+}
+
+/* Delivers d->done, or else the commands that one lane has deferred. */
+static void hand_out(struct hf_dispatcher *d, struct req_list *done)
 {
     uint64_t now_ns = d->env->boot_ns(d->env);
     uint32_t former = hf_payer;
+    const struct hf_lane *admitted = NULL;
     struct hf_dispatch_req *req;
 
-    while ((req = hf_dispatch_pop(&d->done)) != NULL) {
+    while ((req = hf_dispatch_pop(done)) != NULL) {
         struct hf_lane *lane = req->lane;
 
-        HF_ASSERT(req->state == REQ_DONE && lane->n > 0);
-        (void)hf_payer_use(hf_lane_payer(lane));
-        lane->n--;
-        if (lane->is_full || lane->is_closed)
-            make_ready(lane);
-        req->duration_us = (now_ns - req->started_ns) / 1000;
-        if (lane->n == 0 && lane->owner && lane->owner->wants_empty)
-            lane->owner->on_empty(lane->owner);
-        hf_free(req->wrapped);
-        req->wrapped = NULL;
-        if (req->resumed)
-            hf_dispatch_restore_pipeline(req);
-        if ((req->claim.held_bytes | req->claim.wanted_bytes) != 0 || req->reply.buf.len > HF_CLAIM_FREE_BYTES)
-            hf_dispatch_end_claim(req);
-        req->reply.claim = NULL;
-        if (req->end == END_MISROUTED && hf_dispatch_pass_to_owner(req))
-            continue;
-        if (!lane->is_remote && !req->is_part)
-            hf_dispatch_meter_request(req);
-        if (req->user)
-            hf_rights_release(req->user);
-        req->user = NULL;
-        if (!lane->is_remote) {
-            count_command(d, req);
-            if (req->context.trace != 0)
-                hf_dispatch_trace_end(req, now_ns);
+        if (lane != admitted) {
+            if (done == &d->done && hf_chores_are_pressed(d) && defer(lane, &lane->replying, req)) {
+                hf_dispatch_push(&lane->done, req);
+                continue;
+            }
+            admitted = lane;
+            (void)hf_stint_count(&d->chores.stint, d->env, REPLY_ITEMS);
         }
-        if (lane->is_closed) {
-            hf_reply_free(&req->reply);
-            if (lane->release && !req->is_part)
-                lane->release(req);
-            else
-                hf_free(req);
-        } else if (lane->is_remote) {
-            hf_dispatch_answer_remote(req);
-        } else {
-            req->cb(req);
-        }
+        deliver(d, req, now_ns);
     }
     (void)hf_payer_use(former);
+}
+
+static bool on_replying(struct hf_chore *chore)
+{
+    struct hf_lane *lane = HF_CONTAINER_OF(chore, struct hf_lane, replying);
+
+    hand_out(lane->d, &lane->done);
+    return true;
 }
 
 /* ---- the run ------------------------------------------------------------------------------------------ */
@@ -310,6 +359,7 @@ static void free_lane(struct hf_lane *lane)
     if (lane->is_remote)
         hf_dispatch_pass_fences(lane);
     remove_lane(lane);
+    hf_chore_cancel(d, &lane->starting);
     hf_dispatch_drop_memory(d, lane);
     hf_flows_unbind(lane);
     hf_holder_close(&lane->remote_holder);
@@ -377,6 +427,7 @@ static enum hf_wait start_waiting(struct hf_dispatcher *d, struct hf_lane *lane)
     while ((req = lane->waiting.first) != NULL) {
         enum hf_wait wait = hf_dispatch_start(d, lane, req);
 
+        count_words(d, req);
         if (wait == WAIT_NOTHING)
             continue;
         if ((wait == WAIT_LEADER || wait == WAIT_LINK) && give_up_first(d, lane))
@@ -452,16 +503,50 @@ static enum hf_wait move_lane(struct hf_dispatcher *d, struct hf_lane *lane)
             lane->on_ready(lane->ready_data);
     }
     (void)hf_payer_use(former);
+    (void)hf_stint_count(&d->chores.stint, d->env, CHORE_ITEMS);
     return wait;
+}
+
+static void move_or_defer(struct hf_dispatcher *d, struct hf_lane *lane)
+{
+    if (hf_chores_are_pressed(d) && lane->waiting.first && defer(lane, &lane->starting, lane->waiting.first))
+        remove_lane(lane);
+    else
+        move_lane(d, lane);
+}
+
+static bool on_starting(struct hf_chore *chore)
+{
+    struct hf_lane *lane = HF_CONTAINER_OF(chore, struct hf_lane, starting);
+
+    if (!lane->d->is_closed)
+        move_lane(lane->d, lane);
+    return true;
 }
 
 /* Lets the lanes of a list try again. Without `all`, it stops at the first lane that still waits for the same reason,
  * since the others would too. That lane is then last in the list, so another one goes first next time. */
 static void wake(struct hf_dispatcher *d, struct lane_list *list, enum hf_wait reason, bool all)
 {
-    for (uint32_t n = list->n; n > 0 && list->n != 0; n--)
-        if (move_lane(d, first_lane(list)) == reason && !all)
+    for (uint32_t n = list->n; n > 0 && list->n != 0; n--) {
+        if (all)
+            move_or_defer(d, first_lane(list));
+        else if (move_lane(d, first_lane(list)) == reason)
             break;
+    }
+}
+
+/* A blocking command takes no room in the window, so the window does not limit this work. */
+static void serve_turns(struct hf_dispatcher *d)
+{
+    while ((d->turns.served = hf_turns_next(&d->turns, false)) != NULL) {
+        move_lane(d, d->turns.served);
+        if (d->chores.stint.is_over && !d->is_stopped) {
+            d->turns.served = NULL;
+            hf_chores_continue(d);
+            return;
+        }
+    }
 }
 
 /* The role or the permissions have changed, which may end commands that wait for their turn. */
@@ -485,6 +570,9 @@ static void on_run(struct hf_task *task)
     struct hf_dispatcher *d = task->data;
 
     hf_turns_update(d);
+    if (d->is_stopped)
+        hf_chores_run(d);
+    d->chores.stint = (struct hf_stint){0};
     do {
         bool all = d->wakes_all, link = d->wakes_link, rights = d->wakes_rights;
         struct hf_lane *lane;
@@ -519,12 +607,12 @@ static void on_run(struct hf_task *task)
             wake(d, &d->wait_size, WAIT_SIZE, each);
         }
         while ((lane = first_lane(&d->ready)) != NULL)
-            move_lane(d, lane);
-        while ((d->turns.served = hf_turns_next(&d->turns, false)) != NULL)
-            move_lane(d, d->turns.served);
+            move_or_defer(d, lane);
+        serve_turns(d);
         hf_dispatch_open_gate(d);
-        hand_out(d);
+        hand_out(d, &d->done);
     } while (d->ready.n != 0 || d->wakes_all);
+    d->chores.stint = (struct hf_stint){0};
     d->entered_lane = 0;
     hf_holders_look(d->config.holders);
     if (hf_plan_is_large(&d->plan)) /* of a command that was not proposed */
@@ -546,6 +634,15 @@ static void on_memory(struct hf_timer *timer)
         d->memory.lane = first_lane(&d->wait_memory);
     if (d->memory.lane)
         move_lane(d, d->memory.lane);
+    on_run(&d->run_task);
+}
+
+static void on_chores(struct hf_timer *timer)
+{
+    struct hf_dispatcher *d = timer->data;
+
+    hf_turns_update(d);
+    hf_chores_run(d);
     on_run(&d->run_task);
 }
 
@@ -573,6 +670,8 @@ struct hf_lane *hf_lane_open(struct hf_dispatcher *d)
 
     lane->d = d;
     lane->id = ++d->next_lane_id;
+    lane->starting.run = on_starting;
+    lane->replying.run = on_replying;
     hf_list_prepend(&d->lanes, &lane->in_lanes);
     hf_gauge_set(d->lanes_gauge, ++d->home->n_lanes);
     return lane;
@@ -771,6 +870,7 @@ static struct hf_dispatcher *new_dispatcher(struct hf_env *env, const struct hf_
     d->poll_timer.cb = on_poll;
     d->former_timer.cb = on_former;
     d->memory.timer.cb = on_memory;
+    d->chores.timer = (struct hf_timer){.data = d, .cb = on_chores};
     d->no_leader_total =
         hf_stats_counter(stats, "dispatch_no_leader_total", NULL, "Commands that failed because no leader was reached");
     d->overloaded_total = hf_stats_counter(stats, "dispatch_overloaded_total", NULL,
@@ -828,6 +928,8 @@ void hf_dispatcher_stop(struct hf_dispatcher *d)
     hf_dispatch_wake_awaiting(d);
     hf_dispatch_wake_replies(d);
     hf_resolve(d);
+    if (hf_chores_are_pressed(d))
+        hf_dispatch_ask_run(d);
 }
 
 void hf_dispatcher_close(struct hf_dispatcher *d)
@@ -849,7 +951,9 @@ void hf_dispatcher_close(struct hf_dispatcher *d)
         while ((req = hf_dispatch_pop(&lane->waiting)) != NULL)
             hf_dispatch_fail(req, HF_CAUSE_STOPPING);
     }
-    hand_out(d);
+    hf_chores_run(d);
+    hand_out(d, &d->done);
+    d->env->timer_stop(d->env, &d->chores.timer);
     if (d->n_in_flight > 0) {
         /* Someone below still holds commands of ours: better to leak than to have the answer write into freed memory.
          */
@@ -861,6 +965,7 @@ void hf_dispatcher_close(struct hf_dispatcher *d)
     hf_turns_close(d);
     hf_dispatch_reads_free(d);
     hf_fair_free(&d->replies.waiting);
+    hf_fair_free(&d->chores.backlog);
     hf_dispatch_waits_free(d);
     hf_plan_free(&d->plan);
     hf_free(d->figures);

@@ -2,6 +2,7 @@
  *
  *   dispatch.c   lanes: which command starts when, and the delivery of replies
  *   call.c       commands of the node itself
+ *   chore.c      the backlog of work that exceeds a stint of the loop
  *   start.c      proposing or forwarding one command, and the meaning of each result
  *   read.c       reads: which state may answer them, and when it is recent enough
  *   wrap.c       the request as a command of the state machine
@@ -28,17 +29,19 @@
  *
  * All work happens in one task per loop turn, "the run". Callbacks from lower layers only record the result of a
  * command and schedule the run. So a caller's callback is never invoked from inside one of its own calls, all reads of
- * a turn share a gate, and all its writes share an entry. */
+ * a turn share a gate, and all its writes share an entry. What exceeds a stint continues in later turns (chore.h). */
 #ifndef HF_DISPATCH_INTERNAL_H
 #define HF_DISPATCH_INTERNAL_H
 
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/shares.h"
+#include "base/stint.h"
 #include "base/table.h"
 #include "command/metrics.h"
 #include "command/pause.h"
 #include "command/status.h"
+#include "dispatch/chore.h"
 #include "dispatch/delay.h"
 #include "dispatch/dispatch.h"
 #include "dispatch/foreign.h"
@@ -92,6 +95,8 @@ struct hf_lane {
     uint64_t realm;                 /* realm.h */
     const struct hf_client *client; /* describe.h; may be NULL */
     struct req_list waiting;
+    struct req_list done; /* finished commands that wait for `replying` */
+    struct hf_chore starting, replying;
     struct req_list delayed;          /* applied writes from the first one with REQ_DELAYED on (delay.h) */
     struct hf_dispatch_req *returned; /* the last command that returned to `waiting`; a hint for the next */
     uint32_t n, n_in_flight;          /* n counts waiting, in flight, and finished but undelivered */
@@ -258,6 +263,14 @@ struct hf_dispatcher {
         bool is_in_flight;
     } inquiry;
 
+    /* chore.c */
+    struct {
+        struct hf_stint stint;
+        struct hf_fair_queue backlog;
+        struct hf_tally counts; /* of the backlog */
+        struct hf_timer timer;
+    } chores;
+
     /* memory.c */
     struct {
         struct hf_lane *lane; /* the lane being served; NULL = none */
@@ -309,7 +322,7 @@ struct hf_dispatcher {
     void *reroute_data;
 
     /* wait*.c */
-    struct hf_list waiters; /* all that are in line here, the latest ticket first */
+    struct hf_list waiters; /* all that are in line here, in the order of their tickets */
     struct {
         struct hf_table table;
         uint64_t term, opens_ms; /* in this term nobody is served before this time */
@@ -438,6 +451,21 @@ void hf_dispatch_fail(struct hf_dispatch_req *req, enum hf_cause cause);
 void hf_dispatch_reject(struct hf_dispatch_req *req, const char *error);
 /* The client of this remote lane has gone. Its commands are dropped from the first slow one on. */
 void hf_dispatch_abandon(struct hf_lane *lane);
+
+/* chore.c */
+#define CHORE_ITEMS 16u /* the least that a chore costs */
+/* No chore has to wait while this is false. */
+static inline bool hf_chores_are_pressed(const struct hf_dispatcher *d)
+{
+    return d->chores.stint.is_over || d->chores.counts.total != 0;
+}
+/* The two halves of hf_chore_defer. A chore that is in the backlog keeps its place. */
+bool hf_chore_must_wait(const struct hf_dispatcher *d, uint64_t account);
+void hf_chore_append(struct hf_dispatcher *d, struct hf_chore *chore, uint64_t account);
+/* Makes sure that the next loop turn has a run. */
+void hf_chores_continue(struct hf_dispatcher *d);
+/* Runs one stint of the backlog, or all of it if the dispatcher is stopped. */
+void hf_chores_run(struct hf_dispatcher *d);
 
 /* replies.c */
 void hf_dispatch_replies_init(struct hf_dispatcher *d);

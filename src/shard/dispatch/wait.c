@@ -18,6 +18,7 @@
 #define READY_MS_MAX  3600000u /* of ready_timer; a look then sets it again */
 /* The most sequence numbers that one command takes to the leader, to be forgotten there. */
 #define KNOWN_MAX 32u
+#define TAKES_MIN 2u /* in flight, however full the window is */
 
 static void look(struct hf_waiter *w);
 static void take(struct hf_waiter *w);
@@ -56,29 +57,56 @@ void hf_waiter_read_again(struct hf_waiter *w)
     hf_dispatch_read_again(w->req);
 }
 
+static void call_now(struct hf_waiter *w)
+{
+    if (w->req->command->flags & HF_CMD_READ)
+        hf_waiter_read_again(w);
+    else if (is_line_open(w->d))
+        take(w);
+    else
+        hf_waiter_call_later(w);
+}
+
+/* The waiters of one user must not fill more than the window of the log. */
+static bool may_take(const struct hf_waiter *w)
+{
+    const struct load *takes = &w->req->lane->turn.sharer->takes;
+
+    return takes->n < TAKES_MIN || w->req->command->flags & HF_CMD_READ ||
+           hf_window_has_room(&w->d->turns.window, takes);
+}
+
+/* Returns true if the idle waiter continues in on_chore. */
+static bool defer(struct hf_waiter *w, bool is_call)
+{
+    w->chore.realm = w->req->context.carrier.realm;
+    if (is_call && !may_take(w))
+        hf_chore_append(w->d, &w->chore, hf_waiters_account(w->chore.realm));
+    else if (!hf_chore_defer(w->d, &w->chore, hf_waiters_account(w->chore.realm), CHORE_ITEMS + w->req->args.n))
+        return false;
+    w->state = DEFERRED;
+    return true;
+}
+
 void hf_waiter_call(struct hf_waiter *w)
 {
-    if (w->state != WAITING) {
-        w->is_called = true;
-    } else if (w->req->command->flags & HF_CMD_READ) {
-        hf_waiter_read_again(w);
-    } else if (is_line_open(w->d)) {
-        take(w);
-    } else {
-        hf_waiter_call_later(w);
+    if (w->state == DEFERRED && !w->is_called) { /* its place in the backlog must be that of the call */
+        hf_chore_cancel(w->d, &w->chore);
+        hf_chore_append(w->d, &w->chore, hf_waiters_account(w->chore.realm));
     }
+    if (w->state != WAITING || defer(w, true))
+        w->is_called = true;
+    else
+        call_now(w);
 }
 
 static void on_lines_timer(struct hf_timer *timer)
 {
     struct hf_dispatcher *d = timer->data;
 
-    /* The first in line is the last here. */
-    for (struct hf_waiter *w = HF_LIST_LAST(struct hf_waiter, &d->waiters, in_waiters), *next; w; w = next) {
-        next = HF_LIST_PREV(struct hf_waiter, w, in_waiters);
+    HF_LIST_EACH_SAFE (struct hf_waiter, w, &d->waiters, in_waiters)
         if (w->is_called && w->state == WAITING)
             hf_waiter_call(w);
-    }
 }
 
 /* ---- the end ------------------------------------------------------------------------------------- */
@@ -221,13 +249,15 @@ static void wait_on(struct hf_waiter *w)
 
 static void on_looked(struct hf_state_read *read)
 {
-    struct hf_waiter *w = read->data;
+    struct hf_waiter *w = ((struct hf_dispatch_req *)read->data)->waiter;
     struct hf_reader in = hf_reader(hf_buf_slice(&read->reply.buf));
     uint64_t key = read->needs_tick ? HF_READY_ANYWAY : hf_read_u8(&in) == HF_REPLY_INT ? hf_read_u64(&in) : 0;
     bool fails = key < HF_READY_WRONG_TYPE && (key & HF_READY_FAILS);
     uint64_t ready_in_ms = hf_read_u8(&in) == HF_REPLY_INT ? hf_read_u64(&in) : 0;
     struct spot *earlier;
 
+    if (w->req->turn.is_long)
+        hf_turns_end_long_read(w->req);
     hf_reply_free(&read->reply);
     if (w->d->is_bypassing && !w->d->is_stopped) {
         if (w->req->command->flags & HF_CMD_READ)
@@ -272,7 +302,7 @@ static void on_looked(struct hf_state_read *read)
 
 static void look(struct hf_waiter *w)
 {
-    struct hf_state_read *read = &w->op.look;
+    struct hf_state_read *read = &w->req->op.read;
     uint64_t term;
 
     if (w->d->is_stopped) {
@@ -281,13 +311,12 @@ static void look(struct hf_waiter *w)
     }
     w->state = LOOKING;
     memset(read, 0, sizeof *read);
-    read->data = w;
+    read->data = w->req;
     read->cb = on_looked;
     read->command = w->d->look;
-    read->account = w->req->lane->turn.sharer->link.hash;
     read->shown_clock_ms = hf_propose_cluster_clock(w->d->proposer, &term);
     read->args = hf_dispatch_wrap_wait(w->req, w->d->look, NULL);
-    hf_state_read(w->d->state, read);
+    hf_turns_read(w->req);
 }
 
 bool hf_waiter_look_at_wrong_type(struct hf_waiter *w)
@@ -304,7 +333,9 @@ bool hf_waiter_look_at_wrong_type(struct hf_waiter *w)
 static void on_taken(struct hf_propose_req *op, enum hf_fate fate, struct hf_slice reply)
 {
     struct hf_waiter *w = op->data;
+    struct load *takes = &w->req->lane->turn.sharer->takes;
 
+    *takes = (struct load){takes->n - 1, takes->bytes - op->bytes, takes->work_ns - op->turn.work_ns};
     switch (fate) {
     case HF_FATE_APPLIED:
         w->req->index = op->index;
@@ -401,6 +432,9 @@ static void take(struct hf_waiter *w)
     w->is_called = false;
     rc = hf_turns_propose(w->req, &w->op.take, &d->plan);
     if (rc == 0) {
+        struct load *takes = &w->req->lane->turn.sharer->takes;
+
+        *takes = (struct load){takes->n + 1, takes->bytes + w->op.take.bytes, takes->work_ns + w->op.take.turn.work_ns};
         w->state = TAKING;
         hf_crash_point("wait-submitted");
     } else if (rc == HF_E_NOT_LEADER && !is_leading(w)) {
@@ -428,11 +462,8 @@ static void on_checked(struct hf_gate *gate, int rc)
 }
 
 /* It may have been served by a later leader already: only one that is confirmed can say that there is nothing. */
-static void end_soon(struct hf_waiter *w)
+static void end_now(struct hf_waiter *w)
 {
-    w->is_over = true;
-    if (w->state != WAITING)
-        return;
     if (hf_dispatch_is_of_topics(w->req) && !w->req->lane->is_closed) {
         hf_waiter_read_again(w);
         return;
@@ -448,6 +479,13 @@ static void end_soon(struct hf_waiter *w)
     hf_consensus_gate(w->d->consensus, &w->op.gate);
 }
 
+static void end_soon(struct hf_waiter *w)
+{
+    w->is_over = true;
+    if (w->state == WAITING && !defer(w, false))
+        end_now(w);
+}
+
 static void on_timer(struct hf_timer *timer)
 {
     end_soon(timer->data);
@@ -458,8 +496,8 @@ static void on_ready_timer(struct hf_timer *timer)
 {
     struct hf_waiter *w = timer->data;
 
-    if (w->state == WAITING && w->req->command->flags & HF_CMD_READ)
-        hf_waiter_read_again(w);
+    if (w->state == DEFERRED || (w->state == WAITING && w->req->command->flags & HF_CMD_READ))
+        hf_waiter_call(w);
     else if (w->state == WAITING)
         look(w);
 }
@@ -470,6 +508,50 @@ void hf_waiter_start_timer(struct hf_waiter *w)
 
     if (w->deadline_ms != 0)
         w->d->env->timer_start(w->d->env, &w->timer, w->deadline_ms > now ? w->deadline_ms - now : 0);
+}
+
+/* ---- chores -------------------------------------------------------------------------------------- */
+
+static bool must_go_back(const struct hf_waiter *w)
+{
+    return hf_dispatch_is_of_topics(w->req) ? hf_waiter_is_misplaced(w)
+                                            : !(w->req->command->flags & HF_CMD_READ) && !is_leading(w);
+}
+
+/* Does whatever has become due for an idle waiter. Its end can end others, which a loop over waiters does not allow. */
+static void attend(struct hf_waiter *w, bool may_end)
+{
+    if (w->is_swept && hf_waiter_sweep(w))
+        w->is_called = true;
+    if (must_go_back(w))
+        hf_waiter_go_back(w);
+    else if (hf_waiter_leave_if_foreign(w))
+        return;
+    else if (!w->is_uncertain && hf_dispatch_is_refused(w->req))
+        refuse(w);
+    else if (w->is_called && !w->req->lane->is_closed)
+        call_now(w);
+    else if (w->is_over && may_end)
+        end_now(w);
+}
+
+static bool on_chore(struct hf_chore *chore)
+{
+    struct hf_waiter *w = HF_CONTAINER_OF(chore, struct hf_waiter, chore);
+
+    if (w->is_called && !may_take(w))
+        return false;
+    w->state = WAITING;
+    attend(w, true);
+    return true;
+}
+
+void hf_waiter_review(struct hf_waiter *w)
+{
+    if (w->state == WAITING && !defer(w, false))
+        attend(w, false);
+    else if (w->state != DEFERRED && w->is_swept && hf_waiter_sweep(w))
+        w->is_called = true;
 }
 
 /* ---- the beginning ------------------------------------------------------------------------------- */
@@ -497,6 +579,7 @@ void hf_dispatch_note_wait(struct hf_dispatch_req *req)
     w->req = req;
     w->waits = waits;
     w->is_over = !may_wait;
+    w->chore.run = on_chore;
     w->timer = (struct hf_timer){.data = w, .cb = on_timer};
     w->ready_timer = (struct hf_timer){.data = w, .cb = on_ready_timer};
     if (sent) {
@@ -569,7 +652,7 @@ void hf_dispatch_fail_blocked(struct hf_lane *lane, enum hf_cause cause)
 {
     struct hf_waiter *w = lane->blocked != NULL ? lane->blocked->waiter : NULL;
 
-    if (w == NULL || w->state != WAITING || w->is_uncertain)
+    if (w == NULL || (w->state != WAITING && w->state != DEFERRED) || w->is_uncertain)
         return;
     hf_dispatch_set_cause(w->req, cause);
     refuse(w);
@@ -611,10 +694,8 @@ uint64_t hf_dispatcher_blocked(const struct hf_dispatcher *d)
 
 void hf_dispatch_look_at_waiters(struct hf_dispatcher *d)
 {
-    HF_LIST_EACH_SAFE (struct hf_waiter, w, &d->waiters, in_waiters) {
-        if (w->state == WAITING && !hf_waiter_leave_if_foreign(w) && !w->is_uncertain && hf_dispatch_is_refused(w->req))
-            refuse(w);
-    }
+    HF_LIST_EACH_SAFE (struct hf_waiter, w, &d->waiters, in_waiters)
+        hf_waiter_review(w);
 }
 
 void hf_dispatch_waits_on_role(struct hf_dispatcher *d)
@@ -626,13 +707,9 @@ void hf_dispatch_waits_on_role(struct hf_dispatcher *d)
         d->lines.opens_ms = now_ms(d) + LINE_OPENS_MS;
     if (leads)
         d->lines.term = term;
-    HF_LIST_EACH_SAFE (struct hf_waiter, w, &d->waiters, in_waiters) {
-        if (w->state != WAITING)
-            continue;
-        if (hf_dispatch_is_of_topics(w->req) ? hf_waiter_is_misplaced(w)
-                                             : !(w->req->command->flags & HF_CMD_READ) && !is_leading(w))
-            hf_waiter_go_back(w);
-    }
+    HF_LIST_EACH_SAFE (struct hf_waiter, w, &d->waiters, in_waiters)
+        if (w->state == WAITING && must_go_back(w))
+            hf_waiter_review(w);
 }
 
 void hf_dispatch_waits_init(struct hf_dispatcher *d, uint64_t seed)
@@ -651,9 +728,8 @@ void hf_dispatch_waits_init(struct hf_dispatcher *d, uint64_t seed)
 void hf_dispatch_waits_stop(struct hf_dispatcher *d)
 {
     HF_LIST_EACH_SAFE (struct hf_waiter, w, &d->waiters, in_waiters) {
-        if (w->state != WAITING)
-            continue;
-        turn_away(w);
+        if (w->state == WAITING || w->state == DEFERRED)
+            turn_away(w);
     }
 }
 

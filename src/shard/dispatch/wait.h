@@ -11,7 +11,10 @@
  *
  * When the leader changes, all waiters return to their nodes and queue at the next leader in the order of their
  * tickets. They keep their sequence numbers, under which they find what was taken for them (types/take.c), so the
- * outcome is not unknown. To give them time to arrive, a new leader serves nobody for LINE_OPENS_MS. */
+ * outcome is not unknown. To give them time to arrive, a new leader serves nobody for LINE_OPENS_MS.
+ *
+ * Whatever happens to an idle waiter is a chore (chore.h). All waiters of a realm have one account, so that they take
+ * in the order of their calls. */
 #ifndef HF_DISPATCH_WAIT_H
 #define HF_DISPATCH_WAIT_H
 
@@ -21,6 +24,7 @@ enum waiter_state {
     AWAY = 0, /* not started here, or it is a READ that is running */
     LOOKING,  /* the state thread is looking for data */
     WAITING,  /* there was none */
+    DEFERRED, /* likewise, but its chore is in the backlog */
     TAKING,   /* the command is proposed */
     CHECKING, /* the timeout has expired: the leader is being confirmed for a last look */
 };
@@ -47,6 +51,7 @@ struct hf_waiter {
     bool has_waited;   /* it has found nothing before, on this leader */
     bool is_confirmed; /* the gate or the log has shown since its start that this leader's state is current */
     bool has_looked_twice;
+    bool is_swept;        /* any of its keys may have changed: it is called for the lines in which it is first */
     bool is_sent_to_wait; /* by another node, with a header */
     bool has_stood;       /* it has been in line on some leader; from then on its ticket decides */
     enum hf_unblock unblocked;
@@ -59,16 +64,24 @@ struct hf_waiter {
     struct spot *spots;
     uint32_t n_spots;
     struct hf_timer timer, ready_timer; /* the latter for waits.is_timed and for polling */
+    struct hf_chore chore;
     union {
-        struct hf_state_read look;
         struct hf_propose_req take;
         struct hf_gate gate;
     } op;
 };
 
+/* The account of the chores of a realm's waiters and lines. It differs from that of the realm's lanes. */
+static inline uint64_t hf_waiters_account(uint64_t realm)
+{
+    return realm + 1;
+}
+
 /* wait.c */
 /* There may be data for this waiter. */
 void hf_waiter_call(struct hf_waiter *w);
+/* Checks whether it may still wait here, and whether it is swept. */
+void hf_waiter_review(struct hf_waiter *w);
 void hf_waiter_call_later(struct hf_waiter *w);
 void hf_waiter_read_again(struct hf_waiter *w);
 void hf_waiter_start_timer(struct hf_waiter *w);
@@ -89,6 +102,8 @@ void hf_waiter_join_lines(struct hf_waiter *w);
 void hf_waiter_join_topic_lines(struct hf_waiter *w, const struct hf_slice *names, uint32_t n);
 /* Also stops its timers. */
 void hf_waiter_leave_lines(struct hf_waiter *w);
+/* Clears is_swept, and returns true if the waiter is called. */
+bool hf_waiter_sweep(struct hf_waiter *w);
 /* Wakes the next waiter in each line for which w was called and from which it has not taken. */
 void hf_waiter_pass_on(struct hf_waiter *w, void (*wake)(struct hf_waiter *next));
 /* The first idle waiter before w in the line of its key number `key` (from 1), or NULL. If there is one, the present

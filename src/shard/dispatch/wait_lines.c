@@ -17,6 +17,9 @@
 #define ANY_REALM    UINT64_MAX
 #define ANY_DATABASE UINT32_MAX
 
+/* A call passes so many busy waiters at most. Any of them will pass it on. */
+#define BUSY_MAX 8u
+
 /* The scope of a name (R605). */
 struct scope {
     uint64_t realm;
@@ -26,10 +29,18 @@ struct scope {
 struct line {
     struct hf_table_link link;
     struct hf_list spots;
+    struct line_call *deferred; /* usually NULL */
     struct scope scope;
     enum hf_resource_kind kind;
     size_t name_len;
     uint8_t name[];
+};
+
+/* The changes of a line's resource for which no waiter has been called yet. */
+struct line_call {
+    struct hf_chore chore;
+    struct line *line;
+    uint64_t n;
 };
 
 static struct hf_slice name_of(const struct line *line)
@@ -57,6 +68,7 @@ static struct line *find_line(const struct hf_dispatcher *d, struct scope scope,
 static struct line *open_line(struct hf_dispatcher *d, struct scope scope, struct hf_resource r)
 {
     struct line *line = find_line(d, scope, r);
+    uint32_t former;
 
     if (line != NULL)
         return line;
@@ -66,12 +78,17 @@ static struct line *open_line(struct hf_dispatcher *d, struct scope scope, struc
     line->name_len = r.name.len;
     if (r.name.len != 0)
         memcpy(line->name, r.name.ptr, r.name.len);
+    former = hf_payer_use(HF_PAYER_NODE); /* not the client whose line makes the table grow */
     hf_table_add(&d->lines.table, &line->link, hash_of(scope, r));
+    (void)hf_payer_use(former);
     return line;
 }
 
 static void close_line(struct hf_dispatcher *d, struct line *line)
 {
+    if (line->deferred)
+        hf_chore_cancel(d, &line->deferred->chore);
+    hf_free(line->deferred);
     hf_table_remove(&d->lines.table, &line->link);
     hf_free(line);
 }
@@ -86,14 +103,28 @@ static void get_behind(struct hf_waiter *w, const struct line *line)
         w->ticket = last->waiter->ticket;
 }
 
-/* Inserts after all waiters with the same or a lower ticket. */
-static void join_line(struct spot *spot)
+static bool is_later(const struct hf_list_node *node, const struct hf_waiter *w)
 {
-    struct hf_list_node *prev = spot->line->spots.last;
+    return HF_CONTAINER_OF(node, struct spot, in_line)->waiter->ticket > w->ticket;
+}
 
-    while (prev && HF_CONTAINER_OF(prev, struct spot, in_line)->waiter->ticket > spot->waiter->ticket)
+/* Inserts spot i after all waiters with the same or a lower ticket. Waiters that return from a former leader arrive in
+ * any order, and often have the same keys, so the predecessor in the previous line is tried first. */
+static void join_line(struct hf_waiter *w, uint32_t i)
+{
+    struct line *line = w->spots[i].line;
+    struct hf_list_node *prev = line->spots.last;
+    const struct spot *before = i != 0 ? HF_LIST_PREV(struct spot, &w->spots[i - 1], in_line) : NULL;
+
+    if (before && before->waiter != w && i < before->waiter->n_spots && before->waiter->spots[i].line == line) {
+        struct hf_list_node *guess = &before->waiter->spots[i].in_line;
+
+        if (guess->next && is_later(guess->next, w))
+            prev = guess;
+    }
+    while (prev && is_later(prev, w))
         prev = prev->prev;
-    hf_list_insert_after(&spot->line->spots, prev, &spot->in_line);
+    hf_list_insert_after(&line->spots, prev, &w->spots[i].in_line);
 }
 
 static void add_spot(struct hf_waiter *w, unsigned database, struct hf_slice name)
@@ -108,24 +139,21 @@ static void add_spot(struct hf_waiter *w, unsigned database, struct hf_slice nam
 
 static void take_spots(struct hf_waiter *w)
 {
-    struct hf_list_node *prev = NULL;
+    struct hf_list_node *prev = w->d->waiters.last;
 
     for (uint32_t i = 0; i < w->n_spots; i++)
-        join_line(&w->spots[i]);
+        join_line(w, i);
     w->has_stood = true;
     w->is_in_line = true;
-    HF_LIST_EACH (struct hf_waiter, other, &w->d->waiters, in_waiters) {
-        if (other->ticket <= w->ticket)
-            break;
-        prev = &other->in_waiters;
-    }
+    while (prev && HF_CONTAINER_OF(prev, struct hf_waiter, in_waiters)->ticket > w->ticket)
+        prev = prev->prev;
     hf_list_insert_after(&w->d->waiters, prev, &w->in_waiters);
 }
 
 void hf_waiter_join_lines(struct hf_waiter *w)
 {
     struct hf_dispatcher *d = w->d;
-    uint32_t n = 0;
+    uint32_t n = 0, former = hf_payer_use(hf_lane_payer(w->req->lane));
 
     for (uint32_t i = 0; hf_command_next_key(w->req->command, &w->req->args, &i);)
         n++;
@@ -135,6 +163,7 @@ void hf_waiter_join_lines(struct hf_waiter *w)
     for (uint32_t i = 0; w->n_spots < n && hf_command_next_key(w->req->command, &w->req->args, &i);)
         add_spot(w, w->req->context.carrier.database, w->req->args.at[i]);
     take_spots(w);
+    (void)hf_payer_use(former);
     hf_gauge_set(d->waiting_gauge, ++d->n_waiting);
     if (d->n_waiting == 1)
         hf_dispatch_update_wants(d);
@@ -154,6 +183,8 @@ void hf_waiter_leave_lines(struct hf_waiter *w)
 
     d->env->timer_stop(d->env, &w->timer);
     d->env->timer_stop(d->env, &w->ready_timer);
+    hf_chore_cancel(d, &w->chore);
+    w->is_swept = false;
     if (!w->is_in_line)
         return;
     for (uint32_t i = 0; i < w->n_spots; i++) {
@@ -205,6 +236,7 @@ static void call_line(struct line *line, uint64_t n, const struct hf_change *cha
         next = HF_LIST_NEXT(struct spot, spot, in_line);
         while (next && next->waiter == w) /* it names the key twice, and the call may end it */
             next = HF_LIST_NEXT(struct spot, next, in_line);
+        w->d->chores.stint.items++;
         if (!is_for(w, change))
             continue;
         if (!w->waits.is_shared) {
@@ -217,17 +249,53 @@ static void call_line(struct line *line, uint64_t n, const struct hf_change *cha
     }
 }
 
+static bool on_line_call(struct hf_chore *chore)
+{
+    struct line_call *call = HF_CONTAINER_OF(chore, struct line_call, chore);
+
+    call->line->deferred = NULL;
+    call_line(call->line, call->n, NULL);
+    hf_free(call);
+    return true;
+}
+
+/* One entry can change a thousand resources, for each of which thousands wait. */
+static void call_or_defer(struct hf_dispatcher *d, struct line *line, uint64_t n, const struct hf_change *change)
+{
+    struct line_call *call = line->deferred;
+
+    if (call == NULL) {
+        call = hf_malloc(sizeof *call);
+        *call = (struct line_call){{.run = on_line_call, .realm = line->scope.realm}, line, 0};
+        if (!hf_chore_defer(d, &call->chore, hf_waiters_account(line->scope.realm), CHORE_ITEMS)) {
+            hf_free(call);
+            call_line(line, n, change);
+            return;
+        }
+        line->deferred = call;
+    }
+    call->n = n > call->n ? n : call->n;
+}
+
+static bool is_idle(const struct hf_waiter *w)
+{
+    return w->state == WAITING || (w->state == DEFERRED && !w->is_called);
+}
+
 /* The first other waiter of the same type that is idle. Failing that a busy one, which will try again. */
 static struct spot *find_next(const struct hf_waiter *w, const struct line *line)
 {
     struct spot *busy = NULL;
+    uint32_t n_busy = 0;
 
     HF_LIST_EACH (struct spot, spot, &line->spots, in_line) {
         if (spot->waiter == w || type_for(spot->waiter) != type_for(w))
             continue;
-        if (spot->waiter->state == WAITING)
+        if (is_idle(spot->waiter))
             return spot;
         busy = busy ? busy : spot;
+        if (++n_busy == BUSY_MAX)
+            break;
     }
     return busy;
 }
@@ -266,38 +334,40 @@ struct spot *hf_waiter_find_earlier(const struct hf_waiter *w, uint64_t key)
     HF_LIST_EACH (struct spot, spot, &w->spots[key - 1].line->spots, in_line) {
         if (spot->waiter == w)
             break;
-        if (spot->waiter->state == WAITING && type_for(spot->waiter) == type_for(w))
+        if (is_idle(spot->waiter) && type_for(spot->waiter) == type_for(w))
             return spot;
     }
     return NULL;
 }
 
-/* A call can end a waiter and with it any of its lines, so the lines are listed by name first. */
+bool hf_waiter_sweep(struct hf_waiter *w)
+{
+    bool is_called = w->waits.is_shared;
+
+    w->is_swept = false;
+    for (struct spot *own = w->spots; own < w->spots + w->n_spots && !w->waits.is_shared; own++) {
+        const struct spot *first = HF_LIST_FIRST(struct spot, &own->line->spots, in_line);
+
+        while (type_for(first->waiter) != type_for(w))
+            first = HF_LIST_NEXT(struct spot, first, in_line);
+        if (first == own)
+            is_called = own->is_called = true;
+    }
+    return is_called;
+}
+
+/* There can be millions of lines, so each waiter looks at its own. */
 static void call_all(struct hf_dispatcher *d, struct scope pattern)
 {
-    struct hf_buf names = {0};
-    struct hf_reader in;
+    HF_LIST_EACH_SAFE (struct hf_waiter, w, &d->waiters, in_waiters) {
+        const struct scope *scope = w->n_spots != 0 ? &w->spots[0].line->scope : NULL;
 
-    for (const struct line *line = hf_table_first(&d->lines.table); line;
-         line = hf_table_next(&d->lines.table, &line->link)) {
-        if ((pattern.realm != ANY_REALM && line->scope.realm != pattern.realm) ||
-            (pattern.database != ANY_DATABASE && line->scope.database != pattern.database))
+        if (scope == NULL || (pattern.realm != ANY_REALM && scope->realm != pattern.realm) ||
+            (pattern.database != ANY_DATABASE && scope->database != pattern.database))
             continue;
-        hf_buf_put_u64(&names, line->scope.realm);
-        hf_buf_put_u8(&names, (uint8_t)line->scope.database);
-        hf_buf_put_u8(&names, (uint8_t)line->kind);
-        hf_buf_put_slice(&names, name_of(line));
+        w->is_swept = true;
+        hf_waiter_review(w);
     }
-    for (in = hf_reader(hf_buf_slice(&names)); hf_reader_left(&in) != 0;) {
-        uint64_t realm = hf_read_u64(&in);
-        struct scope scope = {realm, hf_read_u8(&in)};
-        enum hf_resource_kind kind = (enum hf_resource_kind)hf_read_u8(&in);
-        struct line *line = find_line(d, scope, (struct hf_resource){kind, hf_read_slice(&in)});
-
-        if (line)
-            call_line(line, 1, NULL);
-    }
-    hf_buf_free(&names);
 }
 
 void hf_dispatch_waits_on_feed(struct hf_dispatcher *d, struct hf_slice records)
@@ -319,7 +389,7 @@ void hf_dispatch_waits_on_feed(struct hf_dispatcher *d, struct hf_slice records)
         } else if (r.kind == HF_FEED_BROKER) {
             line = find_line(d, (struct scope){r.realm, TOPIC_LINES}, (struct hf_resource){HF_RESOURCE_KEY, r.name});
             if (line)
-                call_line(line, UINT64_MAX, NULL);
+                call_or_defer(d, line, UINT64_MAX, NULL);
         } else if (r.kind == HF_FEED_GAP)
             call_all(d, (struct scope){ANY_REALM, ANY_DATABASE});
         else if (r.kind == HF_FEED_KEY && r.change.is_all)
@@ -330,6 +400,6 @@ void hf_dispatch_waits_on_feed(struct hf_dispatcher *d, struct hf_slice records)
         line = find_line(d, (struct scope){r.realm, r.change.database},
                          (struct hf_resource){HF_RESOURCE_KEY, r.change.key});
         if (line)
-            call_line(line, r.change.items, &r.change);
+            call_or_defer(d, line, r.change.items, &r.change);
     }
 }

@@ -23,6 +23,8 @@ static void set_ids(struct hf_waiter *w, struct hf_slice flat)
         return;
     hf_buf_put(&w->ids, flat.ptr, flat.len);
     hf_buf_put(&w->sent_ids, w->req->args.at + w->req->args.n - n, n * sizeof(struct hf_slice));
+    hf_payer_take_over(hf_lane_payer(w->req->lane), w->ids.data);
+    hf_payer_take_over(hf_lane_payer(w->req->lane), w->sent_ids.data);
     in = hf_reader(hf_buf_slice(&w->ids));
     (void)hf_read_bytes(&in, 5);
     for (; at < n; at++) {

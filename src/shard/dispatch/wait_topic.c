@@ -24,6 +24,7 @@ static void take_push(struct hf_waiter *w, struct hf_reply *push, bool joins)
     struct hf_reader in = hf_reader(hf_buf_slice(&push->buf));
     bool is_first = w->ids.len == 0; /* otherwise its arguments are fixed */
     struct hf_buf names = {0};
+    uint32_t former = hf_payer_use(hf_lane_payer(w->req->lane));
 
     (void)hf_read_u8(&in);
     (void)hf_read_u32(&in);
@@ -51,7 +52,9 @@ static void take_push(struct hf_waiter *w, struct hf_reply *push, bool joins)
     if (is_first) {
         w->ids = push->buf;
         push->buf = (struct hf_buf){0};
+        hf_payer_take_over(hf_payer, w->ids.data);
     }
+    (void)hf_payer_use(former);
 }
 
 bool hf_waiter_send_to_wait(struct hf_waiter *w)

@@ -21,9 +21,13 @@ static struct hf_slice *copy_arguments(struct hf_dispatch_req *req)
 {
     size_t n = WAIT_WORDS + IN_WORDS + req->args.n;
 
-    if (req->wrapped == NULL)
+    if (req->wrapped == NULL) {
+        uint32_t former = hf_payer_use(hf_lane_payer(req->lane));
+
         req->wrapped =
             hf_malloc(n * sizeof *req->wrapped + HF_CARRIER_BYTES + HF_ACL_NAME_MAX + req->context.carrier.user.len);
+        (void)hf_payer_use(former);
+    }
     return memcpy(req->wrapped + WAIT_WORDS + IN_WORDS, req->args.at, req->args.n * sizeof *req->wrapped);
 }
 
