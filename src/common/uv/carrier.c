@@ -318,6 +318,7 @@ void hf_io_carrier_adopt(void *target, void *ptr, size_t n)
     c->refresh = (struct hf_timer){.data = link, .cb = on_refresh};
     c->watch.cb = on_socket_closing;
     hf_uv_stream_watch(st, &c->watch);
+    hf_io_pace(hf_uv_stream_public(st));
     if (c->layer != NULL)
         c->layer->take(c->layer_state, ptr, hf_uv_stream_public(st));
     else

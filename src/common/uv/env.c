@@ -12,7 +12,6 @@
  * until none is left, for at most ROUNDS_MAX rounds or about a stint (base/stint.h), which also limits the timers of a
  * turn. The check phase follows the delivery of all input of the turn. The
  * prepare phase runs what timers and close callbacks have posted, so that no work is pending while the loop blocks. */
-#include "base/stint.h"
 #include "uv/internal.h"
 
 #include <errno.h>
@@ -315,12 +314,13 @@ static void on_prepare(uv_prepare_t *handle)
     bool asleep;
 
     run_deferred(e, true);
+    hf_uv_streams_begin_turn(e);
     arm_timer(e);
     pthread_mutex_lock(&e->lock);
     asleep = e->asleep;
     pthread_mutex_unlock(&e->lock);
     /* Cut off (or woken since): poll without blocking, the check phase goes on. */
-    if (asleep)
+    if (asleep && hf_list_is_empty(&e->parked))
         uv_idle_stop(&e->idle);
     else
         uv_idle_start(&e->idle, on_idle);

@@ -8,6 +8,7 @@
 #include "base/list.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/stint.h"
 #include "uv/uv_env.h"
 
 #include <pthread.h>
@@ -40,6 +41,8 @@ struct uv_env {
     struct hf_executor *executors;
     struct hf_list streams, listeners;
     size_t n_streams;
+    struct hf_stint input; /* of paced streams, in this turn */
+    struct hf_list parked; /* those that wait for a later turn */
     struct uv_signal_watch *signals;
     struct hf_uv_name *names;
     unsigned n_lookups; /* name lookups in progress */
@@ -102,6 +105,8 @@ void hf_uv_listener_init(struct uv_env *e);
 struct stream *hf_uv_stream_adopt(struct uv_env *e, int fd);
 struct hf_stream *hf_uv_stream_public(struct stream *st);
 void hf_uv_stream_start(struct stream *st);
+/* Before each poll: begins a stint of input, in which the first parked streams are read. */
+void hf_uv_streams_begin_turn(struct uv_env *e);
 /* Close all of the env. */
 void hf_uv_listeners_close(struct uv_env *e);
 void hf_uv_streams_cancel(struct uv_env *e);

@@ -25,6 +25,9 @@ void hf_io_visit(const struct hf_io *io, hf_uv_thread_cb *cb, void *arg);
 /* Reports whether the other side has finished sending or the connection has broken, which a stream that is not reading
  * does not report. `s` may wrap a socket or a proxy; for any other stream the result is false. Makes a system call. */
 bool hf_io_has_hung_up(struct hf_stream *s);
+/* Marks the socket under `s` as a client's. Once a loop turn has spent a stint on their input, those with more than a
+ * little take turns. No-op for any other stream; the sockets of I/O threads are marked already. */
+void hf_io_pace(struct hf_stream *s);
 
 /* A protocol between the socket and the codec, such as TLS. Each thread has its own state for each port. */
 struct hf_io_layer {

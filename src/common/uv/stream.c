@@ -13,6 +13,7 @@
  * Output that uv_try_write does not accept is appended to `out`. While a uv_write of `sending` is in progress, further
  * output collects in `out`; when the write completes, the two buffers are swapped. */
 #include "uv/internal.h"
+#include "uv/io.h"
 
 #include <errno.h>
 #include <linux/sockios.h>
@@ -33,6 +34,9 @@
 #define BUF_KEEP_BYTES    (256 * 1024) /* a burst larger than this gives its memory back */
 #define ALL_KEEP_BYTES    (16u << 20)  /* many streams share this instead */
 #define DISCARD_BYTES_MAX (1 << 20)
+#define LATE_READ_BYTES   16384 /* after the stint of input; a paced stream that has as many is parked */
+#define ITEM_BYTES        64    /* of that stint */
+#define UNPARKED_A_TURN   4
 
 enum stream_state {
     STREAM_RESOLVING,
@@ -59,6 +63,7 @@ struct stream {
     struct hf_stream pub; /* first: the pointer that others hold */
     struct uv_env *e;
     struct hf_list_node in_env; /* until CLOSING */
+    struct hf_list_node in_parked;
     enum stream_state state;
     int rc; /* for on_close */
     uv_tcp_t tcp;
@@ -70,6 +75,8 @@ struct stream {
     struct hf_uv_watch *watch;
     bool wants_input;
     bool is_reading;
+    bool is_paced;
+    bool has_turn;      /* it was parked, so its next read is a full one */
     bool is_unix;       /* of a Unix socket with a path */
     bool has_ended;     /* the other side sends nothing more, and on_end was told so */
     size_t unconfirmed; /* when it was closed */
@@ -167,6 +174,8 @@ static void begin_close(struct stream *st, int rc)
     st->rc = rc;
     st->is_reading = false;
     hf_list_remove(&st->e->streams, &st->in_env);
+    if (hf_list_holds(&st->e->parked, &st->in_parked))
+        hf_list_remove(&st->e->parked, &st->in_parked);
     st->e->n_streams--;
     hf_timer_heap_remove(&st->e->timers, &st->deadline);
     leave_name(st);
@@ -209,10 +218,14 @@ static void set_options(struct stream *st, bool is_outgoing)
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     struct stream *st = handle->data;
+    bool is_late = st->is_paced && st->e->input.is_over && !st->has_turn;
 
     (void)suggested;
-    *buf = uv_buf_init((char *)st->e->read_buf, HF_UV_READ_BYTES);
+    st->has_turn = false;
+    *buf = uv_buf_init((char *)st->e->read_buf, is_late ? LATE_READ_BYTES : HF_UV_READ_BYTES);
 }
+
+static void update_reading(struct stream *st);
 
 static void on_read(uv_stream_t *handle, ssize_t n, const uv_buf_t *buf)
 {
@@ -220,6 +233,11 @@ static void on_read(uv_stream_t *handle, ssize_t n, const uv_buf_t *buf)
 
     if (n > 0) {
         st->pub.events->on_data(&st->pub, (const uint8_t *)buf->base, (size_t)n);
+        if (st->is_paced && hf_stint_count(&st->e->input, &st->e->env, (size_t)n / ITEM_BYTES) &&
+            (size_t)n == buf->len && st->state == STREAM_OPEN) {
+            hf_list_append(&st->e->parked, &st->in_parked);
+            update_reading(st);
+        }
     } else if (n == UV_EOF && st->pub.events->on_end != NULL) {
         st->has_ended = true;
         st->is_reading = false;
@@ -232,7 +250,8 @@ static void on_read(uv_stream_t *handle, ssize_t n, const uv_buf_t *buf)
 
 static void update_reading(struct stream *st)
 {
-    bool should = st->wants_input && !st->has_ended && st->state == STREAM_OPEN;
+    bool should =
+        st->wants_input && !st->has_ended && st->state == STREAM_OPEN && !hf_list_holds(&st->e->parked, &st->in_parked);
     int rc;
 
     if (should == st->is_reading)
@@ -245,6 +264,25 @@ static void update_reading(struct stream *st)
     rc = uv_read_start((uv_stream_t *)&st->tcp, on_alloc, on_read);
     if (rc != 0)
         begin_close(st, hf_uv_err_to_hf(rc));
+}
+
+void hf_uv_streams_begin_turn(struct uv_env *e)
+{
+    e->input = (struct hf_stint){0};
+    for (int i = 0; i < UNPARKED_A_TURN && !hf_list_is_empty(&e->parked); i++) {
+        struct stream *st = HF_LIST_POP(struct stream, &e->parked, in_parked);
+
+        st->has_turn = true;
+        update_reading(st);
+    }
+}
+
+void hf_io_pace(struct hf_stream *s)
+{
+    while (s->under != NULL)
+        s = s->under;
+    if (s->ops == &stream_ops)
+        stream_of(s)->is_paced = true;
 }
 
 static void stream_read_stop(struct hf_stream *s)

@@ -30,6 +30,7 @@ static void on_ready(void *data, struct hf_stream *s)
     struct hf_port *p = data;
 
     if ((p->config.has_reserve && client_has_reserve(p->clients)) || hf_clients_has_room(p->clients)) {
+        hf_io_pace(s);
         p->config.on_accept(p->config.data, s);
         return;
     }

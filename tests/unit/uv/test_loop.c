@@ -225,6 +225,38 @@ START_TEST(test_endless_task_starves_nobody)
 }
 END_TEST
 
+#define N_TIMERS 3000u
+
+static unsigned n_fired, n_fired_at_task;
+
+static void note_fired(struct hf_task *task)
+{
+    (void)task;
+    n_fired_at_task = n_fired_at_task != 0 ? n_fired_at_task : n_fired;
+}
+
+static void count_fired(struct hf_timer *t)
+{
+    env->post(env, t->data);
+    if (++n_fired == N_TIMERS)
+        hf_uv_env_stop(env);
+}
+
+START_TEST(test_thousands_of_due_timers_take_several_turns)
+{
+    static struct hf_timer timers[N_TIMERS];
+    struct hf_task task = {.cb = note_fired};
+
+    for (unsigned i = 0; i < N_TIMERS; i++) {
+        timers[i] = (struct hf_timer){.data = &task, .cb = count_fired};
+        env->timer_start(env, &timers[i], 0);
+    }
+    hf_uv_env_run(env);
+    env->unpost(env, &task);
+    ck_assert(n_fired_at_task != 0 && n_fired_at_task < N_TIMERS);
+}
+END_TEST
+
 /* ---- executors ----------------------------------------------------------------------------------- */
 
 #define N_JOBS 2000
@@ -529,6 +561,7 @@ TCase *loop_case(void)
     tcase_add_test(tc, test_tasks_in_rounds);
     tcase_add_test(tc, test_task_posted_by_timer_runs_without_another_event);
     tcase_add_test(tc, test_endless_task_starves_nobody);
+    tcase_add_test(tc, test_thousands_of_due_timers_take_several_turns);
     tcase_add_test(tc, test_jobs_run_in_order_and_are_done_in_order);
     tcase_add_test(tc, test_one_job_at_a_time_never_gets_lost);
     tcase_add_test(tc, test_background_thread_is_nicer_than_the_loop);

@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "base/util.h"
+#include "uv/io.h"
 #include "uv/uv_env.h"
 
 #include <arpa/inet.h>
@@ -823,6 +824,69 @@ START_TEST(test_out_of_descriptors)
 }
 END_TEST
 
+/* ---- paced input --------------------------------------------------------------------------------- */
+
+#define N_PACED     64u
+#define PACED_BYTES 60000u
+
+static struct {
+    struct end ends[N_PACED];
+    unsigned n_accepted;
+    size_t bytes, first_turn_bytes;
+    struct hf_task task;
+} paced;
+
+static void end_paced_turn(struct hf_task *task)
+{
+    (void)task;
+    if (paced.first_turn_bytes == 0)
+        paced.first_turn_bytes = paced.bytes;
+    if (paced.bytes == (size_t)N_PACED * PACED_BYTES)
+        hf_uv_env_stop(env);
+}
+
+static void collect_paced(struct end *e, const uint8_t *bytes, size_t n)
+{
+    hf_buf_put(&e->in, bytes, n);
+    paced.bytes += n;
+    env->post(env, &paced.task);
+}
+
+static void accept_paced(struct end *e)
+{
+    struct end *own = &paced.ends[paced.n_accepted++];
+
+    *own = (struct end){.s = e->s, .on_data = collect_paced};
+    own->s->data = own;
+    e->s = NULL;
+    hf_io_pace(own->s);
+    hf_uv_env_stop(env);
+}
+
+START_TEST(test_paced_streams_take_turns)
+{
+    uint8_t *bytes = pattern_bytes(PACED_BYTES);
+    int fds[N_PACED];
+
+    paced.task.cb = end_paced_turn;
+    on_accepted = accept_paced;
+    for (unsigned i = 0; i < N_PACED; i++) {
+        fds[i] = raw_connect(hf_uv_listener_port(listener), 0);
+        hf_uv_env_run(env);
+    }
+    for (unsigned i = 0; i < N_PACED; i++)
+        ck_assert_int_eq(write(fds[i], bytes, PACED_BYTES), PACED_BYTES);
+    hf_uv_env_run(env);
+    ck_assert_uint_lt(paced.first_turn_bytes, paced.bytes * 2 / 3);
+    for (unsigned i = 0; i < N_PACED; i++) {
+        check_pattern(&paced.ends[i].in, PACED_BYTES);
+        hf_buf_free(&paced.ends[i].in);
+        close(fds[i]);
+    }
+    hf_free(bytes);
+}
+END_TEST
+
 TCase *stream_case(void)
 {
     TCase *tc = tcase_create("stream");
@@ -854,5 +918,6 @@ TCase *stream_case(void)
     tcase_add_test(tc, test_address_in_use);
     tcase_add_test(tc, test_close_listener_while_accepting);
     tcase_add_test(tc, test_out_of_descriptors);
+    tcase_add_test(tc, test_paced_streams_take_turns);
     return tc;
 }
