@@ -69,9 +69,9 @@ defect("common-revocation-skips-barrier", "R598", "a change of an existing user 
        case="test_common the_barrier_is_for_the_map_users_and_pauses")
 
 defect("realms-share-lines", "R605", "the blocked commands of all realms wait in one line for each name",
-       (LINES, "    struct line *line = hf_table_find(&d->lines.table, hash_of(scope, r));\n",
+       (LINES, "    uint32_t hash = hash_of(scope, r);\n",
         "    scope.realm = $realms-share-lines ? 0 : scope.realm;\n"
-        "    struct line *line = hf_table_find(&d->lines.table, hash_of(scope, r));\n"),
+        "    uint32_t hash = hash_of(scope, r);\n"),
        (LINES, "    line->scope = scope;\n",
         "    scope.realm = $realms-share-lines ? 0 : scope.realm;\n    line->scope = scope;\n"),
        case="cluster/tenant_events test_blocked_clients")

@@ -699,6 +699,7 @@ void hf_lane_set_guard(struct hf_lane *lane, enum hf_clearance (*guard)(struct h
 void hf_lane_set_holder(struct hf_lane *lane, struct hf_holder *holder)
 {
     lane->holder = holder;
+    hf_payer_take_over(hf_lane_payer(lane), lane);
 }
 
 uint32_t hf_lane_payer(const struct hf_lane *lane)

@@ -324,8 +324,8 @@ struct hf_dispatcher {
     /* wait*.c */
     struct hf_list waiters; /* all that are in line here, in the order of their tickets */
     struct {
-        struct hf_table table;
-        uint64_t term, opens_ms; /* in this term nobody is served before this time */
+        struct hf_table tables[256]; /* one table of millions would stop the loop while it grows */
+        uint64_t term, opens_ms;     /* in this term nobody is served before this time */
         struct hf_timer timer;
     } lines;
     uint64_t session, last_seq; /* under which results for this node's clients are kept */

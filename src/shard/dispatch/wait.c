@@ -736,7 +736,8 @@ void hf_dispatch_waits_stop(struct hf_dispatcher *d)
 void hf_dispatch_waits_free(struct hf_dispatcher *d)
 {
     d->env->timer_stop(d->env, &d->lines.timer);
-    HF_ASSERT(d->lines.table.n == 0);
-    hf_table_free(&d->lines.table);
+    HF_ASSERT(hf_list_is_empty(&d->waiters));
+    for (size_t i = 0; i < sizeof d->lines.tables / sizeof d->lines.tables[0]; i++)
+        hf_table_free(&d->lines.tables[i]);
     hf_buf_free(&d->known);
 }

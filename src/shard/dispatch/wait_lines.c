@@ -55,9 +55,15 @@ static uint32_t hash_of(struct scope scope, struct hf_resource r)
     return hf_crc32c(number * HF_RESOURCE_KINDS + r.kind + 1, r.name.ptr, r.name.len);
 }
 
-static struct line *find_line(const struct hf_dispatcher *d, struct scope scope, struct hf_resource r)
+static struct hf_table *table_of(struct hf_dispatcher *d, uint64_t hash)
 {
-    struct line *line = hf_table_find(&d->lines.table, hash_of(scope, r));
+    return &d->lines.tables[hash >> 24];
+}
+
+static struct line *find_line(struct hf_dispatcher *d, struct scope scope, struct hf_resource r)
+{
+    uint32_t hash = hash_of(scope, r);
+    struct line *line = hf_table_find(table_of(d, hash), hash);
 
     while (line && (line->scope.realm != scope.realm || line->scope.database != scope.database ||
                     line->kind != r.kind || !hf_slice_eq(name_of(line), r.name)))
@@ -68,7 +74,7 @@ static struct line *find_line(const struct hf_dispatcher *d, struct scope scope,
 static struct line *open_line(struct hf_dispatcher *d, struct scope scope, struct hf_resource r)
 {
     struct line *line = find_line(d, scope, r);
-    uint32_t former;
+    uint32_t hash, former;
 
     if (line != NULL)
         return line;
@@ -79,7 +85,8 @@ static struct line *open_line(struct hf_dispatcher *d, struct scope scope, struc
     if (r.name.len != 0)
         memcpy(line->name, r.name.ptr, r.name.len);
     former = hf_payer_use(HF_PAYER_NODE); /* not the client whose line makes the table grow */
-    hf_table_add(&d->lines.table, &line->link, hash_of(scope, r));
+    hash = hash_of(scope, r);
+    hf_table_add(table_of(d, hash), &line->link, hash);
     (void)hf_payer_use(former);
     return line;
 }
@@ -89,7 +96,7 @@ static void close_line(struct hf_dispatcher *d, struct line *line)
     if (line->deferred)
         hf_chore_cancel(d, &line->deferred->chore);
     hf_free(line->deferred);
-    hf_table_remove(&d->lines.table, &line->link);
+    hf_table_remove(table_of(d, line->link.hash), &line->link);
     hf_free(line);
 }
 

@@ -2,8 +2,12 @@
  * tests/schedules/test_waits.c. */
 #include "fixture.h"
 
+#include "base/mem.h"
 #include "command/feed.h"
 #include "command/pause.h"
+#include "dispatch/realm.h"
+
+#include <stdio.h>
 
 static void find_nothing(struct hf_state *st, struct hf_state_read *read)
 {
@@ -195,6 +199,108 @@ START_TEST(test_listeners_and_waiters_share_the_feed)
 }
 END_TEST
 
+#define CROWD 3000u
+
+static struct {
+    struct hf_lane *lanes[CROWD + 1];
+    struct request *requests[CROWD + 1];
+} crowd;
+
+static uint32_t count_answered(void)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < CROWD; i++)
+        n += crowd.requests[i]->calls != 0;
+    return n;
+}
+
+/* The due timers of one loop turn, and all that follows without another timer. */
+static void turn_once(void)
+{
+    uint64_t end_seq = te.timers.next_seq;
+    struct hf_timer *t;
+
+    while ((t = hf_timer_heap_first(&te.timers)) != NULL && t->due_ms <= te.boot_ns / 1000000 && t->seq < end_seq) {
+        hf_timer_heap_remove(&te.timers, t);
+        t->cb(t);
+    }
+    settle();
+}
+
+/* The last of its requests is another tenant's. */
+static void gather_crowd(const char *timeout)
+{
+    begin();
+    state.level = HF_LEVEL_MAX;
+    state.on_read = find_nothing;
+    role(HF_ROLE_LEADER, 1, 1);
+    test_env_pass(&te, 200);
+    for (uint32_t i = 0; i <= CROWD; i++) {
+        char line[40];
+
+        snprintf(line, sizeof line, "blpop q%u %s", i, timeout);
+        crowd.lanes[i] = hf_lane_bind(hf_lane_open(d), i < CROWD ? 1 : 2);
+        crowd.requests[i] = submit(crowd.lanes[i], line);
+    }
+    for (int i = 0; i < 20; i++)
+        turn_once();
+}
+
+static void disperse_crowd(void)
+{
+    for (uint32_t i = 0; i <= CROWD; i++) {
+        ck_assert_int_eq(crowd.requests[i]->calls, 1);
+        if (crowd.requests[i]->req.taken)
+            hf_taken_arrived(crowd.requests[i]->req.taken);
+        hf_free(crowd.requests[i]);
+        hf_lane_close(crowd.lanes[i], release);
+    }
+    finish();
+}
+
+START_TEST(test_a_tenant_passes_the_timeouts_of_a_crowd)
+{
+    gather_crowd("0.1");
+    te.boot_ns += 101000000;
+    for (int i = 0; i < 10 && crowd.requests[CROWD]->calls == 0; i++)
+        turn_once();
+    ck_assert_int_eq(crowd.requests[CROWD]->calls, 1);
+    ck_assert_uint_lt(count_answered(), CROWD);
+    for (int i = 0; i < 100 && count_answered() < CROWD; i++)
+        turn_once();
+    disperse_crowd();
+}
+END_TEST
+
+START_TEST(test_a_called_crowd_keeps_its_order)
+{
+    gather_crowd("0");
+    call_lines();
+    for (int i = 0; i < 1000 && count_answered() < CROWD; i++) {
+        turn_once();
+        te.boot_ns += 1000000;
+    }
+    for (uint32_t i = 1; i < CROWD; i++)
+        ck_assert_uint_lt(crowd.requests[i - 1]->order, crowd.requests[i]->order);
+    ck_assert_uint_lt(crowd.requests[CROWD]->order, crowd.requests[CROWD / 2]->order);
+    disperse_crowd();
+}
+END_TEST
+
+/* The deferred work ends with the node. */
+START_TEST(test_a_crowd_leaves_and_the_node_stops)
+{
+    gather_crowd("0");
+    for (uint32_t i = 0; i <= CROWD; i++)
+        hf_lane_close(crowd.lanes[i], release);
+    test_env_turn(&te);
+    ck_assert_uint_lt(n_released, CROWD);
+    finish();
+    ck_assert_uint_eq(n_released, CROWD + 1);
+}
+END_TEST
+
 TCase *wait_case(void)
 {
     TCase *t = tcase_create("wait");
@@ -204,5 +310,8 @@ TCase *wait_case(void)
     tcase_add_test(t, test_a_timeout_after_a_deferred_waiter_still_takes);
     tcase_add_test(t, test_a_timeout_during_the_first_look_needs_the_gate);
     tcase_add_test(t, test_listeners_and_waiters_share_the_feed);
+    tcase_add_test(t, test_a_tenant_passes_the_timeouts_of_a_crowd);
+    tcase_add_test(t, test_a_called_crowd_keeps_its_order);
+    tcase_add_test(t, test_a_crowd_leaves_and_the_node_stops);
     return t;
 }
