@@ -118,7 +118,27 @@ def test_xreadgroup_claims_what_becomes_idle_while_it_waits():
         c.same_digest()
 
 
+def test_a_crowd_keeps_its_order_through_a_change_of_leader():
+    """Its keys exceed the work of one loop turn many times."""
+    with shared(3) as c:
+        leader = c.leader()
+        follower = next(node for node in c.nodes if node is not leader)
+        keys = [f"k{i}" for i in range(1000)]
+        clients = [(leader, follower)[i % 2].conn() for i in range(100)]
+        for i, client in enumerate(clients):
+            client.send("BLPOP", *keys, "jobs", 0)
+            wait_for("a place in line", lambda n=i + 1: leader.counter("dispatch_waiting") == n, every=0.002)
+        leader.call("HF.TRANSFER", follower.name)
+        wait_for("the crowd to move", lambda: follower.counter("dispatch_waiting") == len(clients))
+        follower.call("RPUSH", "jobs", *range(len(clients)))
+        took = [int(client.read()[1]) for client in clients]
+        assert sorted(took) == list(range(len(clients))), took
+        for of_node in took[0::2], took[1::2]:  # the tickets of two nodes can differ by milliseconds
+            assert of_node == sorted(of_node), took
+
+
 if __name__ == "__main__":
     run_tests([test_a_waiter_passes_on_what_it_does_not_take, test_a_key_of_another_type_wakes_nobody,
                test_xreadgroup_fails_when_its_stream_is_gone,
-               test_xreadgroup_claims_what_becomes_idle_while_it_waits])
+               test_xreadgroup_claims_what_becomes_idle_while_it_waits,
+               test_a_crowd_keeps_its_order_through_a_change_of_leader])

@@ -25,9 +25,8 @@
 #include <inttypes.h>
 
 #define POLL_MS 10u
-/* In the items of a stint: the replies of a lane cost a system call later, and a large command costs its words. */
-#define REPLY_ITEMS     64u
-#define SMALL_WORDS_MAX 32u
+/* In the items of a stint: the replies of a lane cost a system call later. */
+#define REPLY_ITEMS 64u
 
 /* ---- lists -------------------------------------------------------------------------------------------- */
 

@@ -453,7 +453,8 @@ void hf_dispatch_reject(struct hf_dispatch_req *req, const char *error);
 void hf_dispatch_abandon(struct hf_lane *lane);
 
 /* chore.c */
-#define CHORE_ITEMS 16u /* the least that a chore costs */
+#define CHORE_ITEMS     16u /* the least that a chore costs */
+#define SMALL_WORDS_MAX 32u /* a larger command also costs its words */
 /* No chore has to wait while this is false. */
 static inline bool hf_chores_are_pressed(const struct hf_dispatcher *d)
 {

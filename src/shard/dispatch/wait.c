@@ -79,7 +79,6 @@ static bool may_take(const struct hf_waiter *w)
 /* Returns true if the idle waiter continues in on_chore. */
 static bool defer(struct hf_waiter *w, bool is_call)
 {
-    w->chore.realm = w->req->context.carrier.realm;
     if (is_call && !may_take(w))
         hf_chore_append(w->d, &w->chore, hf_waiters_account(w->chore.realm));
     else if (!hf_chore_defer(w->d, &w->chore, hf_waiters_account(w->chore.realm), CHORE_ITEMS + w->req->args.n))
@@ -88,9 +87,16 @@ static bool defer(struct hf_waiter *w, bool is_call)
     return true;
 }
 
+static bool is_looking_long(const struct hf_waiter *w)
+{
+    return w->state == LOOKING && !w->waits.is_shared &&
+           (w->n_spots > SMALL_WORDS_MAX || !hf_list_is_empty(&w->req->lane->turn.sharer->readers));
+}
+
 void hf_waiter_call(struct hf_waiter *w)
 {
-    if (w->state == DEFERRED && !w->is_called) { /* its place in the backlog must be that of the call */
+    /* Its place in the backlog must be that of the call. Later calls then also wait for its look. */
+    if (!w->is_called && (w->state == DEFERRED || is_looking_long(w))) {
         hf_chore_cancel(w->d, &w->chore);
         hf_chore_append(w->d, &w->chore, hf_waiters_account(w->chore.realm));
     }
@@ -539,7 +545,7 @@ static bool on_chore(struct hf_chore *chore)
 {
     struct hf_waiter *w = HF_CONTAINER_OF(chore, struct hf_waiter, chore);
 
-    if (w->is_called && !may_take(w))
+    if (w->state != DEFERRED || (w->is_called && !may_take(w)))
         return false;
     w->state = WAITING;
     attend(w, true);
@@ -579,7 +585,7 @@ void hf_dispatch_note_wait(struct hf_dispatch_req *req)
     w->req = req;
     w->waits = waits;
     w->is_over = !may_wait;
-    w->chore.run = on_chore;
+    w->chore = (struct hf_chore){.run = on_chore, .realm = req->context.carrier.realm};
     w->timer = (struct hf_timer){.data = w, .cb = on_timer};
     w->ready_timer = (struct hf_timer){.data = w, .cb = on_ready_timer};
     if (sent) {
