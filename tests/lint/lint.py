@@ -196,7 +196,7 @@ PUBLIC = {
     "archiver": "metrics",
     "distributor": "holder",
     "broker": "agenda names stale",
-    "dispatch": "delay demand describe foreign imports growth meter node operation outage realm space",
+    "dispatch": "chore delay demand describe foreign imports growth meter node operation outage realm space",
     "mesh": "follow outage realms view",
     "route": "collect realm",
     "integrity": "compare heal scrub",
