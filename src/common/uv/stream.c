@@ -34,9 +34,9 @@
 #define BUF_KEEP_BYTES    (256 * 1024) /* a burst larger than this gives its memory back */
 #define ALL_KEEP_BYTES    (16u << 20)  /* many streams share this instead */
 #define DISCARD_BYTES_MAX (1 << 20)
-#define LATE_READ_BYTES   16384 /* after the stint of input; a paced stream that has as many is parked */
-#define ITEM_BYTES        64    /* of that stint */
-#define UNPARKED_A_TURN   4
+#define LATE_BYTES_MAX    4096                   /* after the stint of input, a paced stream that has more is parked */
+#define ITEM_BYTES        64                     /* of that stint */
+#define UNPARKED_BYTES    (4 * HF_UV_READ_BYTES) /* in each turn */
 
 enum stream_state {
     STREAM_RESOLVING,
@@ -76,9 +76,9 @@ struct stream {
     bool wants_input;
     bool is_reading;
     bool is_paced;
-    bool has_turn;      /* it was parked, so its next read is a full one */
     bool is_unix;       /* of a Unix socket with a path */
     bool has_ended;     /* the other side sends nothing more, and on_end was told so */
+    int parked_bytes;   /* unless 0, its next read needs no turn */
     size_t unconfirmed; /* when it was closed */
 };
 
@@ -215,14 +215,24 @@ static void set_options(struct stream *st, bool is_outgoing)
 
 /* ---- input --------------------------------------------------------------------------------------- */
 
+static bool must_park(struct stream *st)
+{
+    uv_os_fd_t fd;
+    int n = 0;
+
+    if (st->is_paced && st->e->input.is_over && st->parked_bytes == 0 && uv_fileno((uv_handle_t *)&st->tcp, &fd) == 0)
+        (void)ioctl(fd, FIONREAD, &n);
+    st->parked_bytes = n <= LATE_BYTES_MAX ? 0 : n < HF_UV_READ_BYTES ? n : HF_UV_READ_BYTES;
+    return st->parked_bytes != 0;
+}
+
+/* An empty buffer makes libuv report UV_ENOBUFS instead of reading. */
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     struct stream *st = handle->data;
-    bool is_late = st->is_paced && st->e->input.is_over && !st->has_turn;
 
     (void)suggested;
-    st->has_turn = false;
-    *buf = uv_buf_init((char *)st->e->read_buf, is_late ? LATE_READ_BYTES : HF_UV_READ_BYTES);
+    *buf = uv_buf_init((char *)st->e->read_buf, must_park(st) ? 0 : HF_UV_READ_BYTES);
 }
 
 static void update_reading(struct stream *st);
@@ -233,11 +243,11 @@ static void on_read(uv_stream_t *handle, ssize_t n, const uv_buf_t *buf)
 
     if (n > 0) {
         st->pub.events->on_data(&st->pub, (const uint8_t *)buf->base, (size_t)n);
-        if (st->is_paced && hf_stint_count(&st->e->input, &st->e->env, (size_t)n / ITEM_BYTES) &&
-            (size_t)n == buf->len && st->state == STREAM_OPEN) {
-            hf_list_append(&st->e->parked, &st->in_parked);
-            update_reading(st);
-        }
+        if (st->is_paced)
+            (void)hf_stint_count(&st->e->input, &st->e->env, (size_t)n / ITEM_BYTES);
+    } else if (n == UV_ENOBUFS && st->parked_bytes != 0) {
+        hf_list_append(&st->e->parked, &st->in_parked);
+        update_reading(st);
     } else if (n == UV_EOF && st->pub.events->on_end != NULL) {
         st->has_ended = true;
         st->is_reading = false;
@@ -269,10 +279,10 @@ static void update_reading(struct stream *st)
 void hf_uv_streams_begin_turn(struct uv_env *e)
 {
     e->input = (struct hf_stint){0};
-    for (int i = 0; i < UNPARKED_A_TURN && !hf_list_is_empty(&e->parked); i++) {
+    for (int bytes = 0; bytes < UNPARKED_BYTES && !hf_list_is_empty(&e->parked);) {
         struct stream *st = HF_LIST_POP(struct stream, &e->parked, in_parked);
 
-        st->has_turn = true;
+        bytes += st->parked_bytes;
         update_reading(st);
     }
 }
