@@ -32,8 +32,8 @@ defect("any-message-proves-feed", "R522", "a message of a deposed leader proves 
        case="test_mesh only_a_read_proves_that_a_feed_is_complete")
 
 defect("silent-feed-keeps-caches", "R522", "caches stay valid although another shard's feed is silent",
-       (FOREIGN, "        if (hf_mesh_feed_lag_ms(nt->config.mesh, shard) >=",
-        "        if (!$silent-feed-keeps-caches && hf_mesh_feed_lag_ms(nt->config.mesh, shard) >="), case=SILENT)
+       (FOREIGN, "        if (is_lagging(nt, shard)",
+        "        if (!$silent-feed-keeps-caches && is_lagging(nt, shard)"), case=SILENT)
 
 defect("relayed-change-overtakes", "R523", "a reply with an old value follows the invalidation from another shard",
        (FOREIGN, "           (is_ignored ? place->other_number : place->number) > number;",

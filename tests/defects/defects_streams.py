@@ -63,8 +63,8 @@ defect("listeners-outlive-a-copy", "I2", "who may have missed messages, as its n
 # ---- HF.WATCH ------------------------------------------------------------------------------------------------
 
 defect("watch-tells-again", "I2", "who watches keys hears again what another node has told it",
-       (WATCH, "            if (s->after < nt->watch.index) /*",
-        "            if (s->after < nt->watch.index || $watch-tells-again) /*"),
+       (WATCH, "    if (s->after < index) /*",
+        "    if (s->after < index || $watch-tells-again) /*"),
        case="test_net test_a_watch_goes_on_behind_an_index")
 
 defect("watch-splits-an-entry", "I2", "the changes of one entry come as several messages",

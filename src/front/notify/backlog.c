@@ -101,6 +101,7 @@ static struct hf_notify_block *make_room(struct hf_notify_backlog *h, size_t n)
         free_oldest(largest);
     }
     b = hf_malloc(sizeof *b + size);
+    hf_payer_take_over(HF_PAYER_NODE, b);
     *b = (struct hf_notify_block){.size = size};
     *(h->last != NULL ? &h->last->next : &h->first) = b;
     h->last = b;

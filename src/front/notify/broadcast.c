@@ -1,170 +1,59 @@
 /* broadcast.c: CLIENT TRACKING BCAST, which invalidates every changed key that has one of the client's prefixes. The
- * changes of one loop turn become one message per prefix.
- *
- * The prefixes are sorted by name, and each points to the longest other prefix that it begins with. To find the
- * prefixes of a key, take the last prefix that does not sort after the key, follow that chain, and keep those that
- * the key begins with. */
+ * changes of one batch of the feed become one message per prefix. A prefix is a hidden topic (subscribe.c). */
 #include "notify/internal.h"
 
 #include "base/mem.h"
 #include "value/reply.h"
 
-struct hf_notify_prefix {
-    struct hf_notify_prefix *outer; /* NULL: it begins with no other one */
-    struct hf_notify_prefix *next_changed;
-    struct hf_notify_tracker **clients;
-    uint32_t n, cap;
-    struct hf_buf changes; /* each as u64 origin, key */
-    size_t last_change;    /* where the last one begins */
-    uint32_t len;
-    uint8_t name[];
-};
+#include <stdlib.h>
 
-struct hf_slice hf_notify_prefix_name(const struct hf_notify_prefix *p)
+static int compare_names(const void *a, const void *b)
 {
-    return hf_slice(p->name, p->len);
+    return hf_slice_cmp(*(const struct hf_slice *)a, *(const struct hf_slice *)b);
 }
 
-/* The number of prefixes that do not sort after this name. */
-static uint32_t count_up_to(const struct hf_notify_broadcast *b, struct hf_slice name)
+void hf_notify_tracking_prefixes(const struct hf_notify_conn *c, void (*cb)(void *arg, struct hf_slice prefix),
+                                 void *arg)
 {
-    uint32_t low = 0, high = b->n;
+    struct hf_slice *names = hf_calloc(c->n_hidden + 1, sizeof *names);
+    size_t n = 0;
 
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-
-        if (hf_slice_cmp(hf_notify_prefix_name(b->at[middle]), name) <= 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    HF_LIST_EACH (const struct hf_notify_subscription, s, &c->hidden, in_conn)
+        if (s->topic->kind == HF_TOPIC_BROADCAST)
+            names[n++] = hf_notify_topic_name(s->topic);
+    qsort(names, n, sizeof *names, compare_names);
+    for (size_t i = 0; i < n; i++)
+        cb(arg, names[i]);
+    hf_free(names);
 }
 
-static void link_all(struct hf_notify_broadcast *b)
+bool hf_notify_broadcast_reaches(const struct hf_notify_conn *c, struct hf_slice key)
 {
-    struct hf_notify_prefix *before = NULL;
+    struct hf_notify_walk walk = {0};
+    const struct hf_notify_topic *t;
 
-    for (uint32_t i = 0; i < b->n; i++) {
-        while (before && !hf_has_prefix(hf_notify_prefix_name(b->at[i]), hf_notify_prefix_name(before)))
-            before = before->outer;
-        b->at[i]->outer = before;
-        before = b->at[i];
-    }
-}
-
-static struct hf_notify_prefix *open_prefix(struct hf_notify_broadcast *b, struct hf_slice name)
-{
-    uint32_t at = count_up_to(b, name);
-    struct hf_notify_prefix *p;
-
-    if (at != 0 && hf_slice_eq(hf_notify_prefix_name(b->at[at - 1]), name))
-        return b->at[at - 1];
-    if (b->n == b->cap) {
-        b->cap = b->cap ? 2 * b->cap : 8;
-        b->at = hf_realloc(b->at, b->cap * sizeof(struct hf_notify_prefix *));
-    }
-    p = hf_calloc(1, sizeof *p + name.len);
-    p->len = (uint32_t)name.len;
-    if (name.len != 0)
-        memcpy(p->name, name.ptr, name.len);
-    memmove(b->at + at + 1, b->at + at, (b->n - at) * sizeof(struct hf_notify_prefix *));
-    b->at[at] = p;
-    b->n++;
-    link_all(b);
-    return p;
-}
-
-static void close_prefix(struct hf_notify_broadcast *b, struct hf_notify_prefix *p)
-{
-    uint32_t at = count_up_to(b, hf_notify_prefix_name(p)) - 1;
-    struct hf_notify_prefix **changed = &b->changed;
-
-    while (*changed && *changed != p)
-        changed = &(*changed)->next_changed;
-    if (*changed)
-        *changed = p->next_changed;
-    b->n--;
-    memmove(b->at + at, b->at + at + 1, (b->n - at) * sizeof(struct hf_notify_prefix *));
-    link_all(b);
-    hf_buf_free(&p->changes);
-    hf_free(p->clients);
-    hf_free(p);
-    if (b->n == 0) {
-        hf_free(b->at);
-        b->at = NULL;
-        b->cap = 0;
-    }
-}
-
-void hf_notify_broadcast_join(struct hf_notify_broadcast *b, struct hf_notify_tracker *t, struct hf_slice prefix)
-{
-    struct hf_notify_prefix *p = open_prefix(b, prefix);
-    uint32_t at = 0;
-
-    while (at < t->n_prefixes && hf_slice_cmp(hf_notify_prefix_name(t->prefixes[at]), prefix) < 0)
-        at++;
-    if (at < t->n_prefixes && t->prefixes[at] == p)
-        return;
-    t->prefixes = hf_realloc(t->prefixes, (t->n_prefixes + 1) * sizeof(struct hf_notify_prefix *));
-    memmove(t->prefixes + at + 1, t->prefixes + at, (t->n_prefixes - at) * sizeof(struct hf_notify_prefix *));
-    t->prefixes[at] = p;
-    t->n_prefixes++;
-    if (p->n == p->cap) {
-        p->cap = p->cap ? 2 * p->cap : 1;
-        p->clients = hf_realloc(p->clients, p->cap * sizeof(struct hf_notify_tracker *));
-    }
-    p->clients[p->n++] = t;
-}
-
-void hf_notify_broadcast_leave(struct hf_notify_broadcast *b, struct hf_notify_tracker *t)
-{
-    for (uint32_t i = 0; i < t->n_prefixes; i++) {
-        struct hf_notify_prefix *p = t->prefixes[i];
-        uint32_t at = 0;
-
-        while (p->clients[at] != t)
-            at++;
-        p->clients[at] = p->clients[--p->n];
-        if (p->n == 0)
-            close_prefix(b, p);
-    }
-    hf_free(t->prefixes);
-    t->prefixes = NULL;
-    t->n_prefixes = 0;
-}
-
-bool hf_notify_broadcast_reaches(const struct hf_notify_tracker *t, struct hf_slice key)
-{
-    for (uint32_t i = 0; i < t->n_prefixes; i++)
-        if (hf_has_prefix(key, hf_notify_prefix_name(t->prefixes[i])))
+    while ((t = hf_notify_next_prefix(c->nt, HF_TOPIC_BROADCAST, key, &walk)) != NULL)
+        if (hf_notify_subscription_find(c, t) != NULL)
             return true;
     return false;
 }
 
-void hf_notify_broadcast_note(struct hf_notify_broadcast *b, struct hf_slice key, uint64_t origin)
+void hf_notify_broadcast_note(struct hf_notify *nt, struct hf_slice key, uint64_t origin)
 {
-    uint32_t n = count_up_to(b, key);
-    struct hf_notify_prefix *p = n != 0 ? b->at[n - 1] : NULL;
+    if (nt->tracking.n_prefixes == 0)
+        return;
+    hf_buf_put_u64(&nt->tracking.changes, origin);
+    hf_buf_put_slice(&nt->tracking.changes, key);
+}
 
-    for (; p; p = p->outer) {
-        size_t at = p->changes.len, before = p->last_change;
+void hf_notify_broadcast_flush(struct hf_notify *nt)
+{
+    struct hf_notify_record r = {.kind = HF_RECORD_BROADCAST,
+                                 .audience = nt->relayed.is_delivering ? HF_TO_ORDINARY_PORT : HF_TO_ALL};
 
-        if (!hf_has_prefix(key, hf_notify_prefix_name(p)))
-            continue;
-        if (at == 0) {
-            p->next_changed = b->changed;
-            b->changed = p;
-        }
-        hf_buf_put_u64(&p->changes, origin);
-        hf_buf_put_slice(&p->changes, key);
-        /* Consecutive changes of one key, such as increments of a counter, count as one. */
-        if (at != 0 && hf_slice_eq(hf_slice(p->changes.data + before, at - before),
-                                   hf_slice(p->changes.data + at, p->changes.len - at)))
-            p->changes.len = at;
-        else
-            p->last_change = at;
-    }
+    if (nt->tracking.changes.len != 0)
+        hf_notify_enqueue(nt, r, hf_slice(NULL, 0), hf_buf_slice(&nt->tracking.changes));
+    hf_buf_free(&nt->tracking.changes);
 }
 
 /* The client's user if that may not read every key, else NULL. Such a client must not learn the other keys' names. */
@@ -176,19 +65,25 @@ static const struct hf_rights_user *restricted_user(const struct hf_notify_track
 }
 
 /* Lists the changed keys, except those that `t` (if not NULL) ignores or may not read. Returns their number. */
-static uint32_t list(struct hf_reply *out, struct hf_slice changes, const struct hf_notify_tracker *t)
+static uint32_t list(struct hf_reply *out, const struct hf_notify_queue *q, const struct hf_notify_tracker *t)
 {
     const struct hf_rights_user *user = restricted_user(t);
-    struct hf_reader in = hf_reader(changes);
     size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    struct hf_slice last_key = {0};
+    uint64_t last_origin = 0;
     uint32_t n = 0;
 
-    while (hf_reader_left(&in) != 0) {
+    for (size_t i = 0; i < hf_notify_n_changes(q); i++) {
+        struct hf_reader in = hf_notify_change_at(q, i);
         uint64_t origin = hf_read_u64(&in);
         struct hf_slice key = hf_read_slice(&in);
+        /* Consecutive changes of one key, such as increments of a counter, count as one. */
+        bool is_repeated = i != 0 && origin == last_origin && hf_slice_eq(key, last_key);
 
-        if (t && ((origin != 0 && origin == hf_notify_tracker_ignored(t)) ||
-                  (user && !(user->acl && hf_acl_may_read(user->acl, key)))))
+        last_key = key;
+        last_origin = origin;
+        if (is_repeated || (t && ((origin != 0 && origin == hf_notify_tracker_ignored(t)) ||
+                                  (user && !(user->acl && hf_acl_may_read(user->acl, key))))))
             continue;
         hf_reply_bulk(out, key);
         n++;
@@ -197,44 +92,40 @@ static uint32_t list(struct hf_reply *out, struct hf_slice changes, const struct
     return n;
 }
 
-/* Reverses the list, so that the prefix that changed first is sent first. */
-static void turn_around(struct hf_notify_broadcast *b)
+uint64_t hf_notify_broadcast_step(struct hf_notify *nt)
 {
-    struct hf_notify_prefix *p = b->changed, *next;
+    struct hf_notify_queue *q = &nt->queue;
+    struct hf_reader in = hf_reader(hf_slice(q->body.ptr + q->at, q->body.len - q->at));
+    const struct hf_notify_topic *t;
 
-    for (b->changed = NULL; p; p = next) {
-        next = p->next_changed;
-        p->next_changed = b->changed;
-        b->changed = p;
+    if (hf_reader_left(&in) != 0) {
+        uint64_t items;
+
+        (void)hf_read_u64(&in);
+        items = hf_notify_changed_add_prefixes(nt, HF_TOPIC_BROADCAST, hf_read_slice(&in));
+        q->at = q->body.len - hf_reader_left(&in);
+        return items;
     }
+    t = hf_notify_changed_take(nt);
+    if (t == NULL)
+        return 0;
+    (void)list(&q->push, q, NULL);
+    q->next = t->subscriptions.first;
+    return hf_notify_n_changes(q) + hf_notify_items(q->push.buf.len);
 }
 
-void hf_notify_broadcast_send(struct hf_notify_broadcast *b,
-                              void (*cb)(struct hf_notify_tracker *t, struct hf_slice keys))
+uint64_t hf_notify_broadcast_serve(const struct hf_notify_subscription *s)
 {
-    struct hf_notify_prefix *p;
+    const struct hf_notify_queue *q = &s->conn->nt->queue;
+    struct hf_notify_tracker *t = s->conn->tracker;
+    struct hf_reply some = {0};
 
-    turn_around(b);
-    while ((p = b->changed) != NULL) {
-        struct hf_reply all = {0}, some = {0};
-        struct hf_buf changes = p->changes;
-
-        b->changed = p->next_changed;
-        memset(&p->changes, 0, sizeof p->changes);
-        (void)list(&all, hf_buf_slice(&changes), NULL);
-        for (uint32_t i = 0; i < p->n; i++) {
-            struct hf_notify_tracker *t = p->clients[i];
-
-            if (t->conn->nt->relayed.is_delivering && !hf_notify_is_ordinary(t->conn))
-                continue;
-            some.buf.len = 0;
-            if (hf_notify_tracker_ignored(t) == 0 && !restricted_user(t))
-                cb(t, hf_buf_slice(&all.buf));
-            else if (list(&some, hf_buf_slice(&changes), t) != 0)
-                cb(t, hf_buf_slice(&some.buf));
-        }
-        hf_reply_free(&all);
-        hf_reply_free(&some);
-        hf_buf_free(&changes);
+    if (hf_notify_tracker_ignored(t) == 0 && !restricted_user(t)) {
+        hf_notify_tracker_invalidate(t, hf_buf_slice(&q->push.buf));
+        return hf_notify_items(q->push.buf.len);
     }
+    if (list(&some, q, t) != 0)
+        hf_notify_tracker_invalidate(t, hf_buf_slice(&some.buf));
+    hf_reply_free(&some);
+    return hf_notify_n_changes(q) + hf_notify_items(q->push.buf.len);
 }

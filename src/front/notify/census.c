@@ -119,6 +119,8 @@ void hf_notify_census_receive(void *data, uint64_t id, struct hf_slice bytes)
         if (in.failed || !hf_subscription_is_told((enum hf_subscription)kind))
             return;
         t = hf_notify_topic_open(nt, (enum hf_subscription)kind, name);
+        if (t->n == 0)
+            hf_payer_take_over(HF_PAYER_NODE, t);
         t->elsewhere[node - nt->nodes] = n;
         hf_notify_topic_release(nt, t);
     }

@@ -1,6 +1,7 @@
 /* internal.h: the structures shared by the files of this folder.
  *
  * notify.c     start and stop, connections, and the feed listener
+ * queue.c      the deliveries that remain to be made, and their turns
  * subscribe.c  topics, subscriptions, and the delivery of messages
  * report.c     replicates this node's subscriber counts
  * census.c     estimates the subscriber counts of other nodes, for when the state has none
@@ -27,8 +28,14 @@
 /* The memory for the changes of an entry that is kept for the next one. */
 #define HF_NOTIFY_CHANGES_KEPT_BYTES (256u << 10)
 
+/* Kinds of hidden topics, which have no limits, counts or reports. */
+#define HF_TOPIC_BROADCAST HF_SUBSCRIPTION_KINDS
+#define HF_TOPIC_MONITOR   ((enum hf_subscription)(HF_SUBSCRIPTION_KINDS + 1))
+
 /* One connection's subscription to one topic. */
 struct hf_notify_subscription {
+    struct hf_table_link link;
+    uint64_t since; /* the position of the queue when it began */
     struct hf_notify_conn *conn;
     struct hf_notify_topic *topic;
     struct hf_list_node in_topic, in_conn;
@@ -49,9 +56,10 @@ struct hf_notify_topic {
     struct hf_notify *nt;
     struct hf_list_node in_patterns;
     struct hf_notify_topic *next_unsent;
-    struct hf_notify_topic *next_changed;
-    struct hf_notify_message *message; /* NULL unless it is on the list watch.changed */
-    struct hf_list subscriptions;      /* oldest first */
+    struct hf_list_node in_changed;
+    struct hf_buf
+        offsets; /* of its changes in the record that is being delivered; empty unless it is in queue.changed */
+    struct hf_list subscriptions; /* oldest first */
     struct {
         uint64_t queued; /* the shards that lack its count, as bits */
         uint64_t stored; /* those whose last reported count was not 0 */
@@ -96,6 +104,63 @@ struct hf_notify_history {
     size_t n_recent;
     struct hf_notify_backlog empty; /* stands for the realms of this shard that have none */
     uint64_t index;                 /* up to which this node's feed has arrived */
+};
+
+/* In the queue it is followed by its name and its body. */
+struct hf_notify_record {
+    enum {
+        HF_RECORD_MESSAGE,   /* channel, message */
+        HF_RECORD_EVENT,     /* the same for a keyspace event */
+        HF_RECORD_MONITOR,   /* body: a flat reply */
+        HF_RECORD_CHANGES,   /* body: those of one entry, in the format of backlog.c */
+        HF_RECORD_REMINDER,  /* body: u64 index, below which a watch needs one */
+        HF_RECORD_KEY,       /* key, references to trackers */
+        HF_RECORD_BROADCAST, /* body: tracking.changes */
+        HF_RECORD_FLUSH,     /* empties caches */
+    } kind;
+    enum hf_notify_audience audience;
+    bool is_shard;
+    bool is_separate; /* a subscription or a wait has begun after the previous record */
+    uint64_t index;
+    size_t name_len, body_len;
+};
+
+struct hf_notify_queue {
+    struct hf_notify_batch {
+        struct hf_buf records;
+        uint64_t due_ms; /* of its invalidations */
+    } in, out;           /* `out` does not move while it is delivered */
+    size_t out_at;
+    uint64_t began_ms; /* of `out`, while the queue is behind */
+    /* positions */
+    uint64_t added, taken, done, observed;
+    uint64_t dropped, superseded; /* the messages and the invalidations before these are skipped */
+    uint64_t invalidated;         /* no cache lacks an invalidation before this */
+    struct {
+        uint64_t subscribers, caches, monitors, writes;
+    } ends; /* of the last record for each kind of listener, and of the last one that a change of keys has caused */
+    struct hf_list waiting, waiting_caches;
+    struct hf_list_node in_ready;
+    struct hf_fair_node in_behind;
+    struct hf_holder holder;
+    /* the record that is being delivered */
+    struct hf_notify_record record;
+    struct hf_slice name, body;
+    size_t at; /* in the body */
+    bool is_begun;
+    struct hf_list changed;            /* topics that have yet to receive it */
+    struct hf_list_node *next_pattern; /* the same for a message */
+    struct hf_buf offsets;             /* of the current topic */
+    struct hf_reply push;              /* for the current topic */
+    struct hf_list_node *next;         /* its next subscription */
+};
+
+struct hf_notify_turns {
+    struct hf_list ready; /* queues with new records, unless they are behind */
+    struct hf_fair_queue behind;
+    uint64_t items; /* done for ready queues since the timer last fired */
+    struct hf_timer timer;
+    bool is_running;
 };
 
 struct hf_notify_reports {
@@ -157,8 +222,12 @@ struct hf_notify {
     uint32_t n_sentinel_subscriptions;
     char told_leader[HF_NOTIFY_ADDRESS_BYTES];
     struct {
-        struct hf_table table;
+        struct hf_table table, hidden, subscriptions;
         struct hf_list patterns; /* newest first */
+        struct hf_notify_length {
+            uint32_t len, n_topics;
+        } * lengths; /* the distinct lengths of the prefixes of watches and of BCAST, in ascending order */
+        uint32_t n_lengths;
         struct hf_notify_topic *unsent;
         size_t name_bytes;
         uint64_t matching_until_ns; /* a tenant has used its share of the time for patterns up to this moment */
@@ -167,17 +236,13 @@ struct hf_notify {
     } topics;
     struct hf_notify_backlog backlog; /* of the root, or of a realm of another shard */
     struct {
-        struct hf_notify_length {
-            uint32_t len, n_topics;
-        } * lengths; /* distinct name lengths of the prefix topics, including the database byte */
-        uint32_t n_lengths;
         uint32_t n_topics;
-        uint64_t index;                  /* the log entry whose changes are being collected */
-        struct hf_buf changes;           /* those changes, in the format of backlog.c */
-        size_t last_change;              /* offset of the last one */
-        struct hf_notify_topic *changed; /* the topics that they affect */
+        uint64_t index;        /* the log entry whose changes are being collected */
+        struct hf_buf changes; /* those changes, in the format of backlog.c */
+        size_t last_change;    /* offset of the last one */
     } watch;
     struct hf_notify_tracking tracking;
+    struct hf_notify_queue queue;
     struct {
         uint64_t confirmed; /* the latest subscription change that is released */
         struct hf_list conns;
@@ -188,6 +253,7 @@ struct hf_notify {
         bool is_delivering;         /* the current records are those of another shard */
     } relayed;
     struct hf_notify_realms realms;
+    struct hf_notify_turns turns;
     struct hf_notify_history history;
     struct hf_feed_listener listener;
     struct hf_notify_reports reports;
@@ -238,7 +304,61 @@ static inline bool hf_notify_is_ordinary(const struct hf_notify_conn *c)
     return !c->client->is_cluster && !c->client->is_sentinel;
 }
 
+static inline bool hf_notify_is_among(const struct hf_notify_conn *c, enum hf_notify_audience audience)
+{
+    if (audience == HF_TO_ALL || c->client->is_sentinel)
+        return audience == HF_TO_ALL;
+    return audience == HF_TO_ALL_BUT_SENTINELS ||
+           (!c->client->is_cluster &&
+            (audience == HF_TO_ORDINARY_PORT || (c->client->tracking.flags & HF_TRACKING_BCAST)));
+}
+
+/* queue.c */
+/* The work of a push, in the items of base/stint.h. */
+#define HF_NOTIFY_PUSH_ITEMS 3u
+static inline uint64_t hf_notify_items(size_t bytes)
+{
+    return HF_NOTIFY_PUSH_ITEMS + bytes / 128;
+}
+
+static inline bool hf_notify_is_invalidation(const struct hf_notify_record *r)
+{
+    return r->kind >= HF_RECORD_KEY;
+}
+
+/* The changes of the current topic. */
+static inline size_t hf_notify_n_changes(const struct hf_notify_queue *q)
+{
+    return q->offsets.len / sizeof(uint64_t);
+}
+
+static inline struct hf_reader hf_notify_change_at(const struct hf_notify_queue *q, size_t i)
+{
+    size_t at = hf_load_u64(q->offsets.data + i * sizeof(uint64_t));
+
+    return hf_reader(hf_slice(q->body.ptr + at, q->body.len - at));
+}
+
+void hf_notify_queue_open(struct hf_notify *nt);
+void hf_notify_queue_free(struct hf_notify *nt);
+/* Copies a record. hf_notify_deliver_ready must follow in the same loop turn. */
+void hf_notify_enqueue(struct hf_notify *nt, struct hf_notify_record r, struct hf_slice name, struct hf_slice body);
+void hf_notify_deliver_ready(struct hf_notify *root);
+/* Advances to the next record if it differs only in its body, and the push has room for that. */
+bool hf_notify_take_similar(struct hf_notify_queue *q, size_t bytes_max);
+void hf_notify_stop_waiting(struct hf_notify_conn *c);
+/* The other files define these for the queue. A step continues the current record, and may select subscribers by
+ * setting `push` and `next`. It returns its items of work, or 0 if nothing was left. */
+uint64_t hf_notify_message_step(struct hf_notify *nt);
+uint64_t hf_notify_watch_step(struct hf_notify *nt);
+uint64_t hf_notify_broadcast_step(struct hf_notify *nt);
+uint64_t hf_notify_holders_step(struct hf_notify *nt, bool is_void);
+void hf_notify_watch_serve(struct hf_notify_subscription *s);
+uint64_t hf_notify_broadcast_serve(const struct hf_notify_subscription *s);
+
 /* realms.c */
+/* Returns NULL if the realm has no listeners on this node. */
+struct hf_notify *hf_notify_realm_find(const struct hf_notify *root, uint64_t realm);
 /* Moves the connection to the instance of its realm, and returns that. */
 struct hf_notify *hf_notify_join(struct hf_notify_conn *c);
 /* Processes a realm's record of this node's feed. Flush after the last record of a batch. */
@@ -298,7 +418,26 @@ void hf_notify_topics_visit(struct hf_notify *nt, void (*cb)(void *data, struct 
 struct hf_notify_subscription *hf_notify_subscription_open(struct hf_notify_conn *c, enum hf_subscription kind,
                                                            struct hf_slice name);
 void hf_notify_unsubscribe_all(struct hf_notify_conn *c);
-/* hf_notify_deliver for a keyspace event. */
+struct hf_notify_subscription *hf_notify_subscription_find(const struct hf_notify_conn *c,
+                                                           const struct hf_notify_topic *t);
+/* Subscribes to a hidden topic, and unsubscribes from all of a kind. */
+void hf_notify_hidden_join(struct hf_notify_conn *c, enum hf_subscription kind, struct hf_slice name);
+void hf_notify_hidden_leave(struct hf_notify_conn *c, enum hf_subscription kind);
+/* Zero it before the first call. */
+struct hf_notify_walk {
+    uint32_t n_lengths, len;
+    uint64_t hash;
+};
+/* Returns the next topic with which the name begins, or NULL. */
+struct hf_notify_topic *hf_notify_next_prefix(const struct hf_notify *nt, enum hf_subscription kind,
+                                              struct hf_slice name, struct hf_notify_walk *walk);
+/* These note that the change at queue.at concerns a topic, or all prefixes of a name. The latter returns its items. */
+void hf_notify_changed_add(struct hf_notify *nt, struct hf_notify_topic *t);
+uint64_t hf_notify_changed_add_prefixes(struct hf_notify *nt, enum hf_subscription kind, struct hf_slice name);
+/* Makes the next such topic the current one, with an empty push. Returns NULL if there is none. */
+struct hf_notify_topic *hf_notify_changed_take(struct hf_notify *nt);
+/* These queue a message and a keyspace event. */
+void hf_notify_deliver_message(struct hf_notify *nt, struct hf_slice channel, struct hf_slice message, bool is_shard);
 void hf_notify_deliver_event(struct hf_notify *nt, struct hf_slice channel, struct hf_slice message);
 
 /* report.c */
@@ -334,8 +473,6 @@ void hf_notify_publish_events(struct hf_notify *nt, const struct hf_feed_record 
 /* Collects a key change from the feed. Flush after the last record of a batch. */
 void hf_notify_watch_note(struct hf_notify *nt, const struct hf_feed_record *r);
 void hf_notify_watch_flush(struct hf_notify *nt);
-void hf_notify_watch_topic_opened(struct hf_notify *nt, const struct hf_notify_topic *t);
-void hf_notify_watch_topic_freed(struct hf_notify *nt, const struct hf_notify_topic *t);
 /* An hf_realm_past, whose data is the root. */
 uint64_t hf_notify_watch_past(void *data, uint64_t realm, uint64_t after, uint64_t until, size_t bytes_max,
                               struct hf_feed *to);

@@ -6,6 +6,9 @@
 
 #include <inttypes.h>
 
+/* So few end together with their connection. */
+#define FEW_SUBSCRIPTIONS 16u
+
 /* Subscribers may have missed messages, and closing the connection is the only way to report that. */
 static void close_listeners(struct hf_notify *nt)
 {
@@ -14,8 +17,7 @@ static void close_listeners(struct hf_notify *nt)
     HF_LIST_EACH (struct hf_notify_conn, c, &nt->conns, in_conns) {
         if (c->n_subscriptions == 0 || c->client->is_sentinel)
             continue;
-        c->client->killed = true;
-        nt->config.front->wake(c);
+        hf_notify_disconnect(c);
         n++;
     }
     if (n != 0)
@@ -38,6 +40,7 @@ static void on_feed(void *data, struct hf_slice records)
     struct hf_reader in = hf_reader(records);
     struct hf_feed_record r;
     uint64_t index = 0;
+    uint32_t former = hf_payer_use(HF_PAYER_NODE);
 
     while (!nt->is_closing && hf_feed_next(&in, &index, &r)) {
         if (r.realm != 0) {
@@ -52,7 +55,7 @@ static void on_feed(void *data, struct hf_slice records)
         switch (r.kind) {
         case HF_FEED_MESSAGE:
             if (is_heard)
-                hf_notify_deliver(nt, r.channel, r.message, r.is_shard);
+                hf_notify_deliver_message(nt, r.channel, r.message, r.is_shard);
             break;
         case HF_FEED_KEY:
             if (is_heard && nt->config.events != 0)
@@ -82,6 +85,9 @@ static void on_feed(void *data, struct hf_slice records)
         nt->history.index = index;
     if (nt->tracking.n_clients != 0)
         hf_notify_tracking_end_feed(nt, index);
+    if (!hf_list_is_empty(&nt->turns.ready))
+        hf_notify_deliver_ready(nt);
+    (void)hf_payer_use(former);
 }
 
 static unsigned wants_of(const struct hf_notify *nt)
@@ -113,6 +119,7 @@ struct hf_notify *hf_notify_open(const struct hf_notify_config *config)
     nt->root = nt;
     nt->config = *config;
     nt->shards.own = hf_mesh_shard(config->mesh);
+    hf_notify_queue_open(nt);
     hf_notify_relayed_open(nt);
     hf_notify_census_open(nt);
     hf_notify_reports_open(nt);
@@ -149,22 +156,26 @@ void hf_notify_free(struct hf_notify *nt)
 
 void hf_notify_free_tables(struct hf_notify *nt)
 {
+    hf_notify_queue_free(nt);
     hf_notify_topics_free(nt);
     hf_notify_tracking_free(nt);
     hf_notify_backlog_close(&nt->backlog);
     hf_buf_free(&nt->watch.changes);
-    hf_free(nt->watch.lengths);
     hf_free(nt);
 }
 
 void hf_notify_tick(struct hf_notify *nt)
 {
+    uint32_t former = hf_payer_use(HF_PAYER_NODE);
+
     hf_mesh_follow_tick(nt->config.mesh);
     hf_notify_census_tick(nt);
     hf_notify_reports_tick(nt);
     hf_notify_watch_tick(nt);
     hf_notify_tracking_tick(nt);
     hf_notify_realms_tick(nt);
+    hf_notify_deliver_ready(nt);
+    (void)hf_payer_use(former);
 }
 
 void hf_notify_attach(struct hf_notify *nt, struct hf_notify_conn *c, struct hf_client *client)
@@ -186,7 +197,12 @@ void hf_notify_move(struct hf_notify_conn *c, struct hf_notify *to)
 {
     if (c->is_closing)
         return;
+    if (c->behind.list != NULL)
+        c->nt->config.front->wake(c);
     hf_notify_detach(c);
+    hf_notify_unsubscribe_all(c);
+    hf_notify_hidden_leave(c, HF_TOPIC_BROADCAST);
+    hf_notify_hidden_leave(c, HF_TOPIC_MONITOR);
     c->is_closing = false;
     c->awaited.change = 0;
     hf_notify_attach(to, c, c->client);
@@ -195,8 +211,10 @@ void hf_notify_move(struct hf_notify_conn *c, struct hf_notify *to)
 void hf_notify_detach(struct hf_notify_conn *c)
 {
     c->is_closing = true;
-    hf_notify_unsubscribe_all(c);
+    if (c->n_subscriptions + c->n_hidden <= FEW_SUBSCRIPTIONS)
+        (void)hf_notify_finish(c, &(struct hf_stint){0});
     hf_notify_tracking_stop(c);
+    hf_notify_stop_waiting(c);
     hf_notify_reports_leave(c);
     hf_notify_tracking_leave(c);
     hf_list_remove(&c->nt->conns, &c->in_conns);

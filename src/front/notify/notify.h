@@ -7,8 +7,10 @@
 
 #include "acl/rights.h"
 #include "base/env.h"
+#include "base/holders.h"
 #include "base/list.h"
 #include "base/stats.h"
+#include "base/stint.h"
 #include "command/local_ops.h"
 #include "dispatch/dispatch.h"
 #include "mesh/mesh.h"
@@ -25,10 +27,18 @@ struct hf_notify_conn {
         bool is_held;    /* it has held replies, and is in the list of such connections */
         struct hf_list_node in_waiting;
     } awaited;
+    struct {
+        struct hf_list *list; /* not NULL: it waits for queued deliveries, and `wake` follows */
+        uint64_t position;
+        struct hf_list_node in_list;
+    } behind;
+    uint32_t payer;       /* set by the front (base/payer.h) */
     struct hf_notify *nt; /* that of its realm, for hf_notify_is_confirmed and hf_notify_tracking_wake */
     struct hf_client *client;
     struct hf_list subscriptions; /* newest first */
     size_t subscription_bytes;    /* total length of their names */
+    struct hf_list hidden;        /* its subscriptions for BCAST and MONITOR */
+    uint32_t n_hidden;
     bool is_closing;
     struct hf_list_node in_conns;
 };
@@ -37,13 +47,16 @@ struct hf_notify_conn {
 struct hf_notify_events {
     /* Sends a flat push message after the replies that are complete. May call hf_notify_tracking_remember. */
     void (*push)(struct hf_notify_conn *c, struct hf_slice flat);
-    /* Held replies have been released, or client->killed has been set. */
+    /* Held replies have been released, a wait has ended, or client->killed has been set. */
     void (*wake)(struct hf_notify_conn *c);
     bool (*has_requests_in_flight)(struct hf_notify_conn *c);
     /* The realm of this connection has begun to need hf_notify_visit_sentinels. */
     void (*wants_leader)(struct hf_notify_conn *c);
     /* NULL if the node has no users. */
     const struct hf_rights_user *(*user)(struct hf_notify_conn *c);
+    bool (*may_monitor)(struct hf_notify_conn *c);
+    /* Deliveries to the tenant of this connection have used the loop thread. */
+    void (*count_time)(struct hf_notify_conn *c, uint64_t ns);
 };
 
 /* All pointers are borrowed until hf_notify_free. */
@@ -54,9 +67,10 @@ struct hf_notify_config {
     const struct hf_local_ops *ops; /* for the node's status and settings */
     const struct hf_notify_events *front;
     struct hf_stats *stats;
-    uint64_t seed;          /* random, different at each start */
-    uint64_t backlog_bytes; /* memory for recent key changes (watch-history); 0 disables HF.WATCH */
-    uint32_t events;        /* keyspace events to publish: a result of hf_notify_event_classes */
+    struct hf_holders *holders; /* may be NULL */
+    uint64_t seed;              /* random, different at each start */
+    uint64_t backlog_bytes;     /* memory for recent key changes (watch-history); 0 disables HF.WATCH */
+    uint32_t events;            /* keyspace events to publish: a result of hf_notify_event_classes */
 };
 
 struct hf_notify *hf_notify_open(const struct hf_notify_config *config);
@@ -71,7 +85,23 @@ void hf_notify_tick(struct hf_notify *nt);
 void hf_notify_attach(struct hf_notify *nt, struct hf_notify_conn *c, struct hf_client *client);
 /* Ends all subscriptions and turns tracking off, as RESET does. Also call it after client->realm has changed. */
 void hf_notify_reset(struct hf_notify_conn *c);
+/* Its subscriptions receive nothing more, but `c` must remain valid until hf_notify_finish has returned true. */
 void hf_notify_detach(struct hf_notify_conn *c);
+bool hf_notify_finish(struct hf_notify_conn *c, struct hf_stint *stint);
+
+/* ---- queued deliveries --------------------------------------------------------------------------- */
+
+/* Reports whether any deliveries wait for a later loop turn. */
+bool hf_notify_is_behind(const struct hf_notify *root);
+/* These return true if the connection must wait (behind.list). Call the first one when input or a reply arrives for a
+ * listener, because neither may pass a message or an invalidation, and the second one before a write of data. */
+bool hf_notify_wait_for_deliveries(struct hf_notify_conn *c);
+bool hf_notify_wait_for_room(struct hf_notify_conn *c, bool is_message);
+
+/* Call it after client->is_monitor may have changed. */
+void hf_notify_monitor_update(struct hf_notify_conn *c);
+/* Sends a flat reply to the monitors. */
+void hf_notify_monitor(struct hf_notify *nt, struct hf_slice flat);
 
 /* ---- several shards ------------------------------------------------------------------------------ */
 

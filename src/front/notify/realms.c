@@ -19,7 +19,7 @@ static struct hf_notify *owner_of(struct hf_realm_feed *f)
     return HF_CONTAINER_OF(f, struct hf_notify, realm.feed);
 }
 
-static struct hf_notify *find(const struct hf_notify *root, uint64_t realm)
+struct hf_notify *hf_notify_realm_find(const struct hf_notify *root, uint64_t realm)
 {
     struct hf_table_link *link = hf_table_find(&root->realms.table, hf_realm_feed_hash(realm));
 
@@ -38,7 +38,8 @@ void hf_notify_realm_touch(struct hf_notify *nt)
 
 static void publish_events(struct hf_notify *nt, const struct hf_feed_record *r)
 {
-    const struct hf_rights_tenant *tenant = HF_LIST_FIRST(struct hf_notify_conn, &nt->conns, in_conns)->client->tenant;
+    const struct hf_notify_conn *c = HF_LIST_FIRST(struct hf_notify_conn, &nt->conns, in_conns);
+    const struct hf_rights_tenant *tenant = c != NULL ? c->client->tenant : NULL;
 
     if (tenant == NULL || tenant->limits.events[0] == '\0')
         return;
@@ -49,7 +50,7 @@ static void publish_events(struct hf_notify *nt, const struct hf_feed_record *r)
 static void take_record(struct hf_notify *nt, const struct hf_feed_record *r, bool is_heard)
 {
     if (r->kind == HF_FEED_MESSAGE && is_heard)
-        hf_notify_deliver(nt, r->channel, r->message, r->is_shard);
+        hf_notify_deliver_message(nt, r->channel, r->message, r->is_shard);
     if (r->kind != HF_FEED_KEY)
         return;
     hf_notify_realm_touch(nt);
@@ -77,7 +78,7 @@ static void flush_backlog(struct hf_notify *root)
 void hf_notify_realms_note(struct hf_notify *root, const struct hf_feed_record *r)
 {
     struct hf_notify_realms *all = &root->realms;
-    struct hf_notify *nt = find(root, r->realm);
+    struct hf_notify *nt = hf_notify_realm_find(root, r->realm);
 
     if (r->kind == HF_FEED_KEY && root->history.bytes_max != 0) {
         if (r->index != all->index || r->realm != all->realm)
@@ -186,7 +187,10 @@ static void on_moved(struct hf_realm_feed *f)
 
 static void on_record(struct hf_realm_feed *f, const struct hf_feed_record *r)
 {
+    uint32_t former = hf_payer_use(HF_PAYER_NODE);
+
     take_record(owner_of(f), r, true);
+    (void)hf_payer_use(former);
 }
 
 static void on_past(struct hf_realm_feed *f, uint64_t after)
@@ -206,6 +210,7 @@ static void on_past_record(struct hf_realm_feed *f, const struct hf_feed_record 
 static void on_end(struct hf_realm_feed *f)
 {
     hf_notify_realms_flush(owner_of(f)->root);
+    hf_notify_deliver_ready(owner_of(f)->root);
 }
 
 static const struct hf_realm_feed_events feed_events = {on_record, on_past,  on_past_record, on_end,
@@ -243,7 +248,7 @@ void hf_notify_realm_prepare_watch(struct hf_notify_conn *c)
 
 static struct hf_notify *open_realm(struct hf_notify *root, uint64_t realm)
 {
-    struct hf_notify *nt = find(root, realm);
+    struct hf_notify *nt = hf_notify_realm_find(root, realm);
 
     if (nt != NULL)
         return nt;
@@ -254,6 +259,8 @@ static struct hf_notify *open_realm(struct hf_notify *root, uint64_t realm)
     hf_notify_backlog_open(&nt->backlog, &root->history, realm);
     nt->held.confirmed = root->reports.change;
     memcpy(nt->topics.gauges, root->topics.gauges, sizeof nt->topics.gauges);
+    hf_payer_take_over(HF_PAYER_NODE, nt);
+    hf_notify_queue_open(nt);
     hf_notify_tracking_open(nt);
     hf_table_add(&root->realms.table, &nt->realm.link, hf_realm_feed_hash(realm));
     hf_list_append(&root->realms.list, &nt->realm.in_realms);
@@ -321,7 +328,8 @@ void hf_notify_realms_tick(struct hf_notify *root)
     hf_notify_tracking_configure(root);
     HF_LIST_EACH_SAFE (struct hf_notify, nt, &root->realms.list, realm.in_realms) {
         tick(nt);
-        if (hf_list_is_empty(&nt->conns) && nt->topics.table.n == 0 && !nt->realm.has_past)
+        if (hf_list_is_empty(&nt->conns) && nt->topics.table.n + nt->topics.hidden.n == 0 &&
+            nt->queue.in_behind.user == NULL && !nt->realm.has_past)
             close_realm(nt);
     }
     (void)hf_notify_want_feed(root);

@@ -71,7 +71,7 @@ static void on_records(void *data, struct hf_slice records)
         if (r.realm != 0)
             continue;
         if (r.kind == HF_FEED_MESSAGE)
-            hf_notify_deliver(nt, r.channel, r.message, true);
+            hf_notify_deliver_message(nt, r.channel, r.message, true);
         if (r.kind == HF_FEED_KEY && nt->tracking.n_clients != 0)
             hf_notify_foreign_change(nt, &r);
         if (r.kind == HF_FEED_KEY && nt->topics.n_here != 0 && nt->config.events != 0)
@@ -80,6 +80,7 @@ static void on_records(void *data, struct hf_slice records)
     if (nt->tracking.n_clients != 0)
         hf_notify_foreign_end_feed(nt);
     nt->relayed.is_delivering = false;
+    hf_notify_deliver_ready(nt);
 }
 
 static bool has_missed(const struct hf_notify_conn *c, uint32_t shard, unsigned missed)

@@ -60,11 +60,10 @@ const char *hf_notify_watch_refusal(const struct hf_notify_conn *c, const struct
     return NULL;
 }
 
-/* Closing the connection is the only notice that all clients understand. Its subscriptions end first, so that it
- * receives no index from after the split. */
+/* Closing the connection is the only notice that all clients understand. It receives nothing more, and so no
+ * index from after the split. */
 void hf_notify_disconnect(struct hf_notify_conn *c)
 {
-    hf_notify_unsubscribe_all(c);
     c->client->killed = true;
     c->nt->config.front->wake(c);
 }

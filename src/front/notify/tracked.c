@@ -110,6 +110,7 @@ void hf_notify_tracked_add(struct hf_notify_tracked *t, struct hf_slice key, str
         if (key.len != 0)
             memcpy(k->name, key.ptr, key.len);
         hf_table_add(&t->table, &k->link, hash);
+        hf_payer_take_over(HF_PAYER_NODE, t->table.buckets);
         t->n_keys++;
         t->bytes += sizeof *k + k->len;
     }
@@ -198,7 +199,7 @@ void hf_notify_tracked_sweep(struct hf_notify_tracked *t, uint32_t n_max)
             bool has_left = false;
 
             next = (struct hf_notify_tracked_key *)k->link.next;
-            n++;
+            n += 1 + k->n_places / 64;
             for (uint32_t i = 0; i < k->n_places; i++) {
                 struct hf_notify_tracker *holder = k->holders[i].tracker;
 

@@ -10,8 +10,8 @@
  *     table records the last change of each key for this purpose. Keys that share a bucket in it may be invalidated
  *     too often, but never too rarely.
  *
- * Invalidations are queued in `news`, because they cannot be sent while the key table or the requests of a
- * connection are being traversed. */
+ * Invalidations of the first kind pass through the queue (queue.c). The others wait in `news` only until the requests
+ * of the connection are no longer being traversed. */
 #include "notify/internal.h"
 
 #include "base/assert.h"
@@ -44,7 +44,7 @@ struct hf_notify_reading {
 static void show(struct hf_notify *nt)
 {
     struct hf_notify_tracking *tr = &nt->tracking;
-    struct hf_notify_shown now = {tr->n_clients, tr->keys.n_keys, tr->keys.n_holders, tr->broadcast.n, tr->keys.bytes};
+    struct hf_notify_shown now = {tr->n_clients, tr->keys.n_keys, tr->keys.n_holders, tr->n_prefixes, tr->keys.bytes};
 
     hf_gauge_add(tr->clients_gauge, (int64_t)(now.clients - tr->shown.clients));
     hf_gauge_add(tr->keys_gauge, (int64_t)(now.keys - tr->shown.keys));
@@ -119,8 +119,7 @@ static struct hf_notify_tracker *receiver_of(struct hf_notify_tracker *t)
     return t->redirect ? t->redirect : t;
 }
 
-/* `what`: a flat array of keys, or null for all. */
-static void push_invalidation(struct hf_notify_tracker *t, struct hf_slice what)
+void hf_notify_tracker_invalidate(struct hf_notify_tracker *t, struct hf_slice what)
 {
     struct hf_notify_tracker *to = receiver_of(t);
     struct hf_reply push = {0}, all = {0};
@@ -154,35 +153,85 @@ static void push_invalidation(struct hf_notify_tracker *t, struct hf_slice what)
     hf_reply_free(&all);
 }
 
-void hf_notify_tracker_empty(struct hf_notify_tracker *t)
+static void empty_cache(struct hf_notify_tracker *t)
 {
     struct hf_reply none = {0};
 
     hf_reply_null(&none);
-    push_invalidation(t, hf_buf_slice(&none.buf));
+    hf_notify_tracker_invalidate(t, hf_buf_slice(&none.buf));
     hf_reply_free(&none);
 }
 
-static void invalidate_everything(struct hf_notify *nt)
+void hf_notify_caches_empty(struct hf_notify *nt, enum hf_notify_audience audience)
 {
-    HF_LIST_EACH (struct hf_notify_conn, c, &nt->conns, in_conns)
-        if (c->tracker)
-            hf_notify_tracker_empty(c->tracker);
+    hf_notify_enqueue(nt, (struct hf_notify_record){.kind = HF_RECORD_FLUSH, .audience = audience}, hf_slice(NULL, 0),
+                      hf_slice(NULL, 0));
+    hf_notify_deliver_ready(nt->root);
 }
 
-static void put_news(struct hf_notify *nt, struct hf_slice key, uint32_t n)
+void hf_notify_caches_begin(struct hf_notify *nt, enum hf_notify_audience audience)
+{
+    nt->tracking.n_to_empty = nt->tracking.n_clients;
+    nt->tracking.emptied = audience;
+}
+
+/* The list rotates, so that clients may come and go meanwhile. */
+void hf_notify_caches_step(struct hf_notify *nt)
+{
+    struct hf_notify_tracker *t = HF_LIST_POP(struct hf_notify_tracker, &nt->tracking.clients, in_clients);
+
+    nt->tracking.n_to_empty--;
+    if (t == NULL)
+        return;
+    hf_list_append(&nt->tracking.clients, &t->in_clients);
+    if (hf_notify_is_among(t->conn, nt->tracking.emptied))
+        empty_cache(t);
+    if (nt->queue.superseded > nt->queue.invalidated && receiver_of(t)->conn != NULL) /* it is overdue */
+        hf_notify_own_release(receiver_of(t), 0);
+}
+
+uint64_t hf_notify_caches_due_ms(const struct hf_notify *nt)
+{
+    const struct hf_notify_tracking *tr = &nt->tracking;
+
+    return hf_min_u64(tr->sure_ms, tr->looked_ms - hf_min_u64(tr->looked_ms, tr->foreign.lag_ms)) +
+           HF_NOTIFY_TRACKING_BEHIND_MS + HF_NOTIFY_TRACKING_QUEUED_MS;
+}
+
+/* Reads a reference to a tracker, and releases it. */
+static void invalidate_key(const uint8_t *reference, struct hf_slice key, struct hf_reply *keys)
+{
+    struct hf_notify_tracker *t;
+
+    memcpy(&t, reference, sizeof t);
+    if (keys != NULL) {
+        keys->buf.len = 0;
+        hf_reply_array(keys, 1);
+        hf_reply_bulk(keys, key);
+        hf_notify_tracker_invalidate(t, hf_buf_slice(&keys->buf));
+    }
+    hf_notify_tracker_release(t);
+}
+
+uint64_t hf_notify_holders_step(struct hf_notify *nt, bool is_void)
+{
+    struct hf_notify_queue *q = &nt->queue;
+
+    if (q->at == q->body.len)
+        return 0;
+    invalidate_key(q->body.ptr + q->at, q->name, is_void ? NULL : &q->push);
+    q->at += sizeof(struct hf_notify_tracker *);
+    return is_void ? 1 : hf_notify_items(q->name.len);
+}
+
+static void put_news(struct hf_notify *nt, struct hf_slice key, struct hf_notify_tracker *t)
 {
     hf_notify_realm_touch(nt);
     hf_buf_put_slice(&nt->tracking.news, key);
-    hf_buf_put_u32(&nt->tracking.news, n);
-}
-
-static void put_receiver(struct hf_notify *nt, struct hf_notify_tracker *t)
-{
     hf_buf_put(&nt->tracking.news, &t, sizeof t);
 }
 
-/* Sending to one client can release its replies, which may queue further invalidations. */
+/* Sending to one client can release its replies, which may add further invalidations. */
 static void send_news(struct hf_notify *nt)
 {
     while (nt->tracking.news.len != 0) {
@@ -194,16 +243,7 @@ static void send_news(struct hf_notify *nt)
         while (hf_reader_left(&in) != 0) {
             struct hf_slice key = hf_read_slice(&in);
 
-            keys.buf.len = 0;
-            hf_reply_array(&keys, 1);
-            hf_reply_bulk(&keys, key);
-            for (uint32_t n = hf_read_u32(&in); n != 0; n--) {
-                struct hf_notify_tracker *t;
-
-                memcpy(&t, hf_read_bytes(&in, sizeof t).ptr, sizeof t);
-                push_invalidation(t, hf_buf_slice(&keys.buf));
-                hf_notify_tracker_release(t);
-            }
+            invalidate_key(hf_read_bytes(&in, sizeof(struct hf_notify_tracker *)).ptr, key, &keys);
         }
         hf_reply_free(&keys);
         hf_buf_free(&news);
@@ -213,8 +253,7 @@ static void send_news(struct hf_notify *nt)
 static void send_all(struct hf_notify *nt)
 {
     send_news(nt);
-    hf_notify_broadcast_send(&nt->tracking.broadcast, push_invalidation);
-    send_news(nt);
+    hf_notify_broadcast_flush(nt);
     show(nt);
 }
 
@@ -224,6 +263,8 @@ void hf_notify_tracking_flush(struct hf_notify *nt)
         send_all(nt);
     if (!hf_list_is_empty(&nt->realms.touched))
         hf_notify_realms_flush(nt);
+    if (!hf_list_is_empty(&nt->turns.ready))
+        hf_notify_deliver_ready(nt);
 }
 
 /* ---- what changes ------------------------------------------------------------------------------------ */
@@ -233,29 +274,24 @@ void hf_notify_tracking_flush(struct hf_notify *nt)
 static void invalidate(struct hf_notify *nt, struct hf_notify_tracked_key *k, uint64_t index, uint64_t origin)
 {
     bool has_dropped = false;
-    uint32_t n = 0;
-    size_t mark;
+    struct hf_buf receivers = {0};
 
-    put_news(nt, hf_notify_tracked_name(k), 0);
-    mark = nt->tracking.news.len - sizeof(uint32_t);
     for (uint32_t i = 0; i < k->n_places; i++) {
         struct hf_notify_holder *h = &k->holders[i];
 
         if (!h->tracker || index <= h->after || (origin != 0 && origin == hf_notify_tracker_ignored(h->tracker)))
             continue;
-        if (h->tracker->conn && is_broadcast(h->tracker)) { /* it read the key before it switched to BCAST */
+        if (h->tracker->conn && is_broadcast(h->tracker)) /* it read the key before it switched to BCAST */
             hf_notify_tracker_release(h->tracker);
-        } else {
-            put_receiver(nt, h->tracker); /* the queue takes over the reference */
-            n++;
-        }
+        else
+            hf_buf_put(&receivers, &h->tracker, sizeof(struct hf_notify_tracker *)); /* with the reference */
         h->tracker = NULL;
         has_dropped = true;
     }
-    if (n == 0)
-        nt->tracking.news.len = mark - sizeof(uint32_t) - k->len;
-    else
-        hf_store_u32(nt->tracking.news.data + mark, n);
+    if (receivers.len != 0)
+        hf_notify_enqueue(nt, (struct hf_notify_record){.kind = HF_RECORD_KEY}, hf_notify_tracked_name(k),
+                          hf_buf_slice(&receivers));
+    hf_buf_free(&receivers);
     if (has_dropped)
         hf_notify_tracked_shrink(&nt->tracking.keys, k);
 }
@@ -264,7 +300,7 @@ static void forget_everything(struct hf_notify *nt)
 {
     send_all(nt);
     hf_notify_tracked_forget(&nt->tracking.keys);
-    invalidate_everything(nt);
+    hf_notify_caches_empty(nt, HF_TO_ALL);
 }
 
 static struct hf_notify_changed *changed_at(const struct hf_notify *nt, struct hf_slice key)
@@ -287,7 +323,7 @@ void hf_notify_tracking_invalidate(struct hf_notify *nt, const struct hf_feed_re
 
     if (k)
         invalidate(nt, k, index, r->origin);
-    hf_notify_broadcast_note(&nt->tracking.broadcast, r->change.key, r->origin);
+    hf_notify_broadcast_note(nt, r->change.key, r->origin);
 }
 
 void hf_notify_tracking_change(struct hf_notify *nt, const struct hf_feed_record *r)
@@ -477,8 +513,7 @@ void hf_notify_tracking_remember(struct hf_notify_conn *c, const struct hf_notif
     t->knows_broken = false;
     if (reading->n > HF_NOTIFY_TRACKED_TOGETHER) {
         receiver_of(t)->has_missed = true; /* which makes the next message one about everything */
-        put_news(nt, hf_slice(NULL, 0), 1);
-        put_receiver(nt, use(t));
+        put_news(nt, hf_slice(NULL, 0), use(t));
         return;
     }
     if ((req->command->flags & HF_CMD_WRITE) && index != 0)
@@ -495,13 +530,15 @@ void hf_notify_tracking_remember(struct hf_notify_conn *c, const struct hf_notif
 
         if (shard != nt->root->shards.own) /* with an index, it was read here and has moved since */
             is_old = req->index != 0 || hf_notify_foreign_is_old(t, key, shard, reading->foreign_number);
-        if (is_broadcast(t) ? is_old && hf_notify_broadcast_reaches(t, key)
+        if (is_broadcast(t) ? is_old && hf_notify_broadcast_reaches(c, key)
                             : is_old || key.len > HF_NOTIFY_TRACKED_KEY_BYTES_MAX || is_full(nt)) {
-            put_news(nt, key, 1);
-            put_receiver(nt, use(t));
+            put_news(nt, key, use(t));
             drop_some(nt, DROPPED_EACH);
         } else if (!is_broadcast(t)) {
+            uint32_t former = hf_payer_use(c->payer);
+
             hf_notify_tracked_add(&nt->tracking.keys, key, t, index);
+            (void)hf_payer_use(former);
             drop_some(nt, DROPPED_EACH);
         }
     }
@@ -586,8 +623,8 @@ static void look_if_behind(struct hf_notify *nt, uint64_t now_ms)
     if (nt->root->tracking.proven_ms > tr->sure_ms)
         tr->sure_ms = nt->root->tracking.proven_ms;
     if (now_ms - tr->sure_ms >= HF_NOTIFY_TRACKING_BEHIND_MS) {
-        tr->sure_ms = now_ms;
         forget_everything(nt);
+        tr->sure_ms = now_ms;
         release_deferred(nt, 0);
     }
     if (hf_notify_foreign_check_lag(nt, now_ms))
@@ -602,12 +639,12 @@ static void redirect(struct hf_notify_tracker *t, struct hf_notify_tracker *to)
 
     t->redirect = to ? use(to) : NULL;
     t->knows_broken = false;
-    if (to)
-        to->n_redirected++;
     if (before) {
-        before->n_redirected--;
+        hf_list_remove(&before->redirected, &t->in_redirected);
         hf_notify_tracker_release(before);
     }
+    if (to)
+        hf_list_append(&to->redirected, &t->in_redirected);
 }
 
 static struct hf_notify_conn *find_attached(const struct hf_notify *nt, uint64_t id)
@@ -632,6 +669,7 @@ static void begin(struct hf_notify *nt)
 {
     nt->tracking.foreign.gap_number = ++nt->tracking.foreign.number;
     nt->tracking.changed = hf_calloc(nt->tracking.n_places, sizeof *nt->tracking.changed);
+    hf_payer_take_over(HF_PAYER_NODE, nt->tracking.changed);
     nt->tracking.complete_after = nt->tracking.fed_index = hf_notify_want_feed(nt);
     nt->tracking.sure_ms = nt->tracking.looked_ms = nt->config.env->boot_ms(nt->config.env);
     hf_notify_tracking_configure(nt);
@@ -658,7 +696,9 @@ void hf_notify_tracking_stop(struct hf_notify_conn *c)
     c->client->tracking = (struct hf_tracking){0};
     hf_notify_relayed_count(c, NULL, false);
     hf_notify_own_close(c->tracker);
-    hf_notify_broadcast_leave(&nt->tracking.broadcast, c->tracker);
+    hf_list_remove(&nt->tracking.clients, &c->tracker->in_clients);
+    if (!c->is_closing)
+        hf_notify_hidden_leave(c, HF_TOPIC_BROADCAST);
     redirect(c->tracker, NULL);
     if (--nt->tracking.n_clients == 0)
         end(nt);
@@ -677,8 +717,10 @@ void hf_notify_track(struct hf_notify_conn *c, const struct hf_tracking *how, co
     }
     if (!hf_notify_tracker_is_on(t) && nt->tracking.n_clients++ == 0)
         begin(nt);
-    if (!hf_notify_tracker_is_on(t))
+    if (!hf_notify_tracker_is_on(t)) {
+        hf_list_append(&nt->tracking.clients, &t->in_clients);
         hf_notify_relayed_count(c, NULL, true);
+    }
     if (nt != nt->root ? hf_realm_feed_is_awaited(&nt->realm.feed)
                        : hf_notify_is_ordinary(c) && hf_mesh_awaits_feeds(nt->config.mesh))
         hf_notify_reports_hold(c);
@@ -687,17 +729,8 @@ void hf_notify_track(struct hf_notify_conn *c, const struct hf_tracking *how, co
     to = how->redirect ? find_client(nt, how->redirect) : NULL;
     redirect(t, to ? tracker_of(to) : NULL);
     for (uint32_t i = 0; i < prefixes->n; i++)
-        hf_notify_broadcast_join(&nt->tracking.broadcast, t, prefixes->at[i]);
+        hf_notify_hidden_join(c, HF_TOPIC_BROADCAST, prefixes->at[i]);
     show(nt);
-}
-
-void hf_notify_tracking_prefixes(const struct hf_notify_conn *c, void (*cb)(void *arg, struct hf_slice prefix),
-                                 void *arg)
-{
-    const struct hf_notify_tracker *t = c->tracker;
-
-    for (uint32_t i = 0; t && i < t->n_prefixes; i++)
-        cb(arg, hf_notify_prefix_name(t->prefixes[i]));
 }
 
 void hf_notify_tracking_leave(struct hf_notify_conn *c)
@@ -709,12 +742,9 @@ void hf_notify_tracking_leave(struct hf_notify_conn *c)
     c->tracker = NULL;
     t->conn = NULL;
     /* The clients that redirect to this one can no longer rely on their caches. */
-    HF_LIST_EACH (struct hf_notify_conn, other, &c->nt->conns, in_conns) {
-        if (t->n_redirected == 0 || c->nt->is_closing)
-            break;
-        if (other->tracker && other->tracker->redirect == t)
-            push_broken(other->tracker);
-    }
+    HF_LIST_EACH (struct hf_notify_tracker, other, &t->redirected, in_redirected)
+        if (!c->nt->is_closing)
+            push_broken(other);
     hf_notify_tracker_release(t);
 }
 
@@ -738,7 +768,7 @@ void hf_notify_tracking_open(struct hf_notify *nt)
 /* All connections are gone. */
 void hf_notify_tracking_free(struct hf_notify *nt)
 {
-    HF_ASSERT(nt->tracking.n_clients == 0 && nt->tracking.broadcast.n == 0);
+    HF_ASSERT(nt->tracking.n_clients == 0 && nt->tracking.n_prefixes == 0);
     send_news(nt); /* releases the references */
     hf_notify_tracked_free(&nt->tracking.keys);
     hf_table_free(&nt->tracking.by_origin);
@@ -781,7 +811,7 @@ static void look_for_listeners(struct hf_notify *nt)
 {
     HF_LIST_EACH (struct hf_notify_conn, c, &nt->conns, in_conns)
         if (c->tracker && receiver_of(c->tracker)->has_missed)
-            hf_notify_tracker_empty(c->tracker);
+            empty_cache(c->tracker);
 }
 
 void hf_notify_tracking_tick(struct hf_notify *nt)

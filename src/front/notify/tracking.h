@@ -29,18 +29,19 @@
 #define HF_NOTIFY_TRACKING_BEHIND_MS 3500u
 /* If the last such check is this old, the node may have been suspended, and checks again before it reads a command. */
 #define HF_NOTIFY_TRACKING_LOOK_MS 1500u
+/* Queued invalidations may exceed the first of these limits by this much. All caches are then emptied instead. */
+#define HF_NOTIFY_TRACKING_QUEUED_MS 500u
 /* An invalidation that has waited this long for the reply to the client's own write is sent at the next tick. */
 #define HF_NOTIFY_DEFERRED_MS 500u
 
 /* A client that has had tracking on, or has been the target of a redirection. Reference counted. */
 struct hf_notify_tracker {
-    struct hf_table_link link;          /* in by_origin */
-    struct hf_notify_conn *conn;        /* NULL once the connection has closed */
-    uint32_t n_users;                   /* references: the connection, keys, queued invalidations, other trackers */
-    uint32_t n_redirected;              /* trackers that redirect to this one */
-    struct hf_notify_tracker *redirect; /* receives its invalidations; NULL = it receives them itself */
-    struct hf_notify_prefix **prefixes; /* BCAST; sorted by name */
-    uint32_t n_prefixes;
+    struct hf_table_link link;   /* in by_origin */
+    struct hf_notify_conn *conn; /* NULL once the connection has closed */
+    uint32_t n_users;            /* references: the connection, keys, queued invalidations, other trackers */
+    struct hf_list redirected;   /* trackers that redirect to this one */
+    struct hf_list_node in_redirected, in_clients;
+    struct hf_notify_tracker *redirect;     /* receives its invalidations; NULL = it receives them itself */
     bool knows_broken;                      /* it has received tracking-redir-broken since its last read */
     bool has_missed;                        /* an invalidation could not be sent, so the next one must cover all keys */
     uint64_t origin;                        /* identifies its writes in the log; 0 while tracking is off */
@@ -69,6 +70,7 @@ struct hf_notify_foreign {
     uint64_t number, gap_number; /* of the last relayed change, and of the last one that concerned all keys */
     struct hf_notify_foreign_place *places; /* indexed by hash; NULL until it is needed */
     uint64_t lagging;                       /* the shards whose feeds are overdue, as bits */
+    uint64_t lag_ms;                        /* the largest lag at the last check */
     uint64_t emptied_ms;                    /* when caches were last invalidated for that reason */
 };
 
@@ -128,19 +130,10 @@ void hf_notify_tracked_free(struct hf_notify_tracked *t);
 
 /* ---- broadcast.c ----------------------------------------------------------------------------------- */
 
-struct hf_notify_broadcast {
-    struct hf_notify_prefix **at; /* sorted by name */
-    uint32_t n, cap;
-    struct hf_notify_prefix *changed;
-};
-void hf_notify_broadcast_join(struct hf_notify_broadcast *b, struct hf_notify_tracker *t, struct hf_slice prefix);
-void hf_notify_broadcast_leave(struct hf_notify_broadcast *b, struct hf_notify_tracker *t);
-bool hf_notify_broadcast_reaches(const struct hf_notify_tracker *t, struct hf_slice key);
-struct hf_slice hf_notify_prefix_name(const struct hf_notify_prefix *p);
-void hf_notify_broadcast_note(struct hf_notify_broadcast *b, struct hf_slice key, uint64_t origin);
-/* Calls cb for each client of each prefix with changes; `keys` is a flat array. */
-void hf_notify_broadcast_send(struct hf_notify_broadcast *b,
-                              void (*cb)(struct hf_notify_tracker *t, struct hf_slice keys));
+bool hf_notify_broadcast_reaches(const struct hf_notify_conn *c, struct hf_slice key);
+/* Collects a change. Flush at the end of the batch. */
+void hf_notify_broadcast_note(struct hf_notify *nt, struct hf_slice key, uint64_t origin);
+void hf_notify_broadcast_flush(struct hf_notify *nt);
 
 /* ---- tracking.c ------------------------------------------------------------------------------------ */
 
@@ -150,12 +143,19 @@ struct hf_notify_changed {
     uint64_t origin; /* of all their changes in that entry; 0 = unknown, or several */
 };
 
+/* The connections for which a record of the queue is meant. */
+enum hf_notify_audience { HF_TO_ALL, HF_TO_ALL_BUT_SENTINELS, HF_TO_ORDINARY_PORT, HF_TO_ORDINARY_BROADCAST };
+
 struct hf_notify_tracking {
     uint32_t n_clients; /* with tracking on */
+    struct hf_list clients;
+    uint32_t n_to_empty; /* the caches of so many of the first clients have yet to be emptied */
+    enum hf_notify_audience emptied;
     struct hf_prng prng;
     const struct hf_command *exec;
     struct hf_notify_tracked keys;
-    struct hf_notify_broadcast broadcast;
+    uint32_t n_prefixes;
+    struct hf_buf changes; /* of the current batch, for BCAST: each as u64 origin, key */
     struct hf_table by_origin;
     struct hf_notify_foreign foreign;
     uint64_t fed_index;                /* of the last change in this node's own feed */
@@ -164,7 +164,7 @@ struct hf_notify_tracking {
     struct hf_notify_changed *changed; /* indexed by hash */
     uint64_t complete_after;           /* `changed` covers all changes after this index */
     uint32_t n_changes;                /* in the current batch of the feed */
-    struct hf_buf news;                /* queued invalidations: each key is followed by its receivers */
+    struct hf_buf news;                /* invalidations that follow a reply: each as key, tracker */
     struct hf_lane *lane; /* for queries of the leader's log position, which the root makes for all realms */
     bool is_asking;
     uint64_t asked_ms;      /* when the last successful query was sent */
@@ -180,8 +180,15 @@ struct hf_notify_tracking {
 };
 
 void hf_notify_tracker_release(struct hf_notify_tracker *t);
-/* Invalidates its whole cache. */
-void hf_notify_tracker_empty(struct hf_notify_tracker *t);
+/* `what`: a flat array of keys, or null for all. */
+void hf_notify_tracker_invalidate(struct hf_notify_tracker *t, struct hf_slice what);
+/* Invalidates whole caches, after the earlier deliveries. */
+void hf_notify_caches_empty(struct hf_notify *nt, enum hf_notify_audience audience);
+/* For the queue: the same at once, with one step for each client. */
+void hf_notify_caches_begin(struct hf_notify *nt, enum hf_notify_audience audience);
+void hf_notify_caches_step(struct hf_notify *nt);
+/* Returns the time by which an invalidation that is queued now must be sent. */
+uint64_t hf_notify_caches_due_ms(const struct hf_notify *nt);
 bool hf_notify_tracker_is_on(const struct hf_notify_tracker *t);
 /* The origin whose changes the client does not want invalidations for (NOLOOP); 0 = none. */
 uint64_t hf_notify_tracker_ignored(const struct hf_notify_tracker *t);

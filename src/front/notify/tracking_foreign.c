@@ -14,23 +14,18 @@ struct hf_notify_foreign_place {
 
 static struct hf_notify_foreign_place *place_of(struct hf_notify_tracking *tr, struct hf_slice key)
 {
-    if (tr->foreign.places == NULL)
+    if (tr->foreign.places == NULL) {
         tr->foreign.places = hf_calloc(tr->n_places, sizeof *tr->foreign.places);
+        hf_payer_take_over(HF_PAYER_NODE, tr->foreign.places);
+    }
     return &tr->foreign.places[hf_notify_tracked_hash(&tr->keys, key) & (tr->n_places - 1)];
 }
 
 /* The keys stay in the table, because it also has those of the cluster port. */
-static void empty_caches(struct hf_notify *nt, uint32_t flags)
-{
-    HF_LIST_EACH (struct hf_notify_conn, c, &nt->conns, in_conns)
-        if (hf_notify_is_ordinary(c) && (c->client->tracking.flags & flags))
-            hf_notify_tracker_empty(c->tracker);
-}
-
 void hf_notify_foreign_gap(struct hf_notify *nt)
 {
     nt->tracking.foreign.gap_number = ++nt->tracking.foreign.number;
-    empty_caches(nt, HF_TRACKING_ON);
+    hf_notify_caches_empty(nt, HF_TO_ORDINARY_PORT);
 }
 
 void hf_notify_foreign_change(struct hf_notify *nt, const struct hf_feed_record *r)
@@ -70,6 +65,15 @@ bool hf_notify_foreign_is_old(const struct hf_notify_tracker *t, struct hf_slice
            (is_ignored ? place->other_number : place->number) > number;
 }
 
+static bool is_lagging(struct hf_notify *nt, uint32_t shard)
+{
+    uint64_t lag_ms = hf_mesh_feed_lag_ms(nt->config.mesh, shard);
+
+    if (lag_ms > nt->tracking.foreign.lag_ms)
+        nt->tracking.foreign.lag_ms = lag_ms;
+    return lag_ms >= HF_NOTIFY_TRACKING_BEHIND_MS;
+}
+
 /* The keys of a lagging shard are invalidated when they are read, so the other keys can be cached again. With BCAST,
  * a client may fill its cache through other connections. */
 bool hf_notify_foreign_check_lag(struct hf_notify *nt, uint64_t now_ms)
@@ -77,17 +81,16 @@ bool hf_notify_foreign_check_lag(struct hf_notify *nt, uint64_t now_ms)
     struct hf_notify_foreign *f = &nt->tracking.foreign;
     uint64_t before = f->lagging;
 
-    f->lagging = 0;
+    f->lagging = f->lag_ms = 0;
     for (uint32_t shard = 0; shard < nt->shards.n_relaying; shard++)
-        if (hf_mesh_feed_lag_ms(nt->config.mesh, shard) >= HF_NOTIFY_TRACKING_BEHIND_MS)
+        if (is_lagging(nt, shard))
             f->lagging |= UINT64_C(1) << shard;
-    if (hf_notify_is_relayed(nt) &&
-        hf_mesh_feed_lag_ms(nt->config.mesh, nt->realm.feed.shard) >= HF_NOTIFY_TRACKING_BEHIND_MS)
+    if (hf_notify_is_relayed(nt) && is_lagging(nt, nt->realm.feed.shard))
         f->lagging = UINT64_C(1) << nt->realm.feed.shard;
     if (f->lagging & ~before)
         hf_notify_foreign_gap(nt);
     else if (f->lagging != 0 && now_ms - f->emptied_ms >= HF_NOTIFY_TRACKING_BEHIND_MS)
-        empty_caches(nt, HF_TRACKING_BCAST);
+        hf_notify_caches_empty(nt, HF_TO_ORDINARY_BROADCAST);
     else
         return false;
     f->emptied_ms = now_ms;

@@ -71,6 +71,7 @@ void hf_notify_own_push(struct hf_notify_tracker *t, struct hf_slice flat)
     if (t->deferred.len == 0)
         t->deferred_ms = env->boot_ms(env);
     hf_buf_put_slice(&t->deferred, flat);
+    hf_payer_take_over(t->conn->payer, t->deferred.data);
 }
 
 void hf_notify_own_release(struct hf_notify_tracker *t, uint64_t age_ms)

@@ -14,44 +14,6 @@
 
 #include <inttypes.h>
 
-/* ---- topics -------------------------------------------------------------------------------------- */
-
-static struct hf_notify_length *find_length(struct hf_notify *nt, uint32_t len)
-{
-    for (uint32_t i = 0; i < nt->watch.n_lengths; i++)
-        if (nt->watch.lengths[i].len == len)
-            return &nt->watch.lengths[i];
-    return NULL;
-}
-
-void hf_notify_watch_topic_opened(struct hf_notify *nt, const struct hf_notify_topic *t)
-{
-    struct hf_notify_length *length;
-
-    nt->watch.n_topics += !hf_subscription_is_told(t->kind);
-    if (t->kind != HF_SUBSCRIPTION_PREFIX)
-        return;
-    length = find_length(nt, t->len);
-    if (length == NULL) {
-        nt->watch.lengths = hf_realloc(nt->watch.lengths, (nt->watch.n_lengths + 1) * sizeof *length);
-        length = &nt->watch.lengths[nt->watch.n_lengths++];
-        *length = (struct hf_notify_length){t->len, 0};
-    }
-    length->n_topics++;
-}
-
-void hf_notify_watch_topic_freed(struct hf_notify *nt, const struct hf_notify_topic *t)
-{
-    struct hf_notify_length *length;
-
-    nt->watch.n_topics -= !hf_subscription_is_told(t->kind);
-    if (t->kind != HF_SUBSCRIPTION_PREFIX)
-        return;
-    length = find_length(nt, t->len);
-    if (--length->n_topics == 0)
-        *length = nt->watch.lengths[--nt->watch.n_lengths];
-}
-
 /* ---- messages ------------------------------------------------------------------------------------ */
 
 static void begin(struct hf_notify_message *m, const struct hf_notify_topic *t, uint64_t index)
@@ -96,9 +58,9 @@ static void put(struct hf_notify_message *m, const struct changed *c)
     m->n++;
 }
 
-static void send(const struct hf_notify_message *m, struct hf_notify_subscription *s, uint64_t index)
+static void send(const struct hf_reply *push, struct hf_notify_subscription *s, uint64_t index)
 {
-    hf_notify_push(s->conn, hf_buf_slice(&m->push.buf));
+    hf_notify_push(s->conn, hf_buf_slice(&push->buf));
     s->after = index;
 }
 
@@ -133,7 +95,7 @@ static void send_past(struct catching_up *u)
     if (u->message.n == 0)
         return;
     hf_reply_end(&u->message.push, u->message.mark, u->message.n);
-    send(&u->message, u->to, u->index);
+    send(&u->message.push, u->to, u->index);
     u->message.n = 0;
     u->message.push.buf.len = 0;
 }
@@ -206,69 +168,72 @@ uint64_t hf_notify_watch_past(void *data, uint64_t realm, uint64_t after, uint64
 
 struct collecting {
     struct hf_notify *nt;
-    const struct changed *change;
+    const struct changed *change; /* NULL: any watch */
 };
-
-static void add_to(struct hf_notify *nt, struct hf_notify_topic *t, const struct changed *c)
-{
-    if (t->message == NULL) {
-        t->message = hf_calloc(1, sizeof *t->message);
-        t->next_changed = nt->watch.changed;
-        nt->watch.changed = t;
-        begin(t->message, t, nt->watch.index);
-    }
-    put(t->message, c);
-}
 
 static void add_to_any(void *data, struct hf_notify_topic *t)
 {
     const struct collecting *collecting = data;
 
-    if (!hf_subscription_is_told(t->kind) && is_about(t, collecting->change))
-        add_to(collecting->nt, t, collecting->change);
+    if (!hf_subscription_is_told(t->kind) && (collecting->change == NULL || is_about(t, collecting->change)))
+        hf_notify_changed_add(collecting->nt, t);
 }
 
-/* `name` is the database number followed by the key. */
-static void find_topics(struct hf_notify *nt, struct hf_slice name, const struct changed *c)
+/* Finds the topics of the next change, or those of a reminder. */
+static uint64_t find_topics(struct hf_notify *nt)
 {
-    struct hf_notify_topic *t = hf_notify_topic_find(nt, HF_SUBSCRIPTION_KEY, name);
+    struct hf_notify_queue *q = &nt->queue;
+    struct hf_reader in = hf_reader(hf_slice(q->body.ptr + q->at, q->body.len - q->at));
+    bool is_reminder = q->record.kind == HF_RECORD_REMINDER;
+    struct changed c = is_reminder ? (struct changed){0} : read_changed(&in);
+    uint64_t items = 1 + nt->topics.table.n;
 
-    if (t != NULL)
-        add_to(nt, t, c);
-    for (uint32_t i = 0; i < nt->watch.n_lengths; i++) {
-        uint32_t len = nt->watch.lengths[i].len;
+    if (is_reminder || c.is_all) {
+        hf_notify_topics_visit(nt, add_to_any, &(struct collecting){nt, is_reminder ? NULL : &c});
+    } else {
+        struct hf_slice name = name_topic(&q->push.buf, c.database, c.key);
+        struct hf_notify_topic *t = hf_notify_topic_find(nt, HF_SUBSCRIPTION_KEY, name);
 
-        t = len <= name.len ? hf_notify_topic_find(nt, HF_SUBSCRIPTION_PREFIX, hf_slice(name.ptr, len)) : NULL;
         if (t != NULL)
-            add_to(nt, t, c);
+            hf_notify_changed_add(nt, t);
+        items = hf_notify_changed_add_prefixes(nt, HF_SUBSCRIPTION_PREFIX, name);
     }
+    q->at = q->body.len - (is_reminder ? 0 : hf_reader_left(&in));
+    return items;
 }
 
-static void send_all(struct hf_notify *nt)
+uint64_t hf_notify_watch_step(struct hf_notify *nt)
 {
-    struct hf_reader in = hf_reader(hf_buf_slice(&nt->watch.changes));
-    struct hf_buf name = {0};
-    struct hf_notify_topic *t;
+    struct hf_notify_queue *q = &nt->queue;
+    const struct hf_notify_topic *t;
+    struct hf_notify_message m;
 
-    while (hf_reader_left(&in) != 0) {
+    if (q->at != q->body.len)
+        return find_topics(nt);
+    t = hf_notify_changed_take(nt);
+    if (t == NULL)
+        return 0;
+    m.push = q->push;
+    begin(&m, t, q->record.index);
+    for (size_t i = 0; q->record.kind == HF_RECORD_CHANGES && i < hf_notify_n_changes(q); i++) {
+        struct hf_reader in = hf_notify_change_at(q, i);
         struct changed c = read_changed(&in);
 
-        if (c.is_all)
-            hf_notify_topics_visit(nt, add_to_any, &(struct collecting){nt, &c});
-        else
-            find_topics(nt, name_topic(&name, c.database, c.key), &c);
+        put(&m, &c);
     }
-    hf_buf_free(&name);
-    while ((t = nt->watch.changed) != NULL) {
-        nt->watch.changed = t->next_changed;
-        hf_reply_end(&t->message->push, t->message->mark, t->message->n);
-        HF_LIST_EACH (struct hf_notify_subscription, s, &t->subscriptions, in_topic)
-            if (s->after < nt->watch.index) /* it has not seen this at another node */
-                send(t->message, s, nt->watch.index);
-        hf_reply_free(&t->message->push);
-        hf_free(t->message);
-        t->message = NULL;
-    }
+    hf_reply_end(&m.push, m.mark, m.n);
+    q->push = m.push;
+    q->next = t->subscriptions.first;
+    return m.n + hf_notify_items(q->push.buf.len);
+}
+
+void hf_notify_watch_serve(struct hf_notify_subscription *s)
+{
+    const struct hf_notify_queue *q = &s->conn->nt->queue;
+    uint64_t index = q->record.kind == HF_RECORD_REMINDER ? hf_load_u64(q->body.ptr) : q->record.index;
+
+    if (s->after < index) /* it has not seen this at another node */
+        send(&q->push, s, q->record.index);
 }
 
 void hf_notify_watch_flush(struct hf_notify *nt)
@@ -278,7 +243,8 @@ void hf_notify_watch_flush(struct hf_notify *nt)
     if (nt == nt->root || nt->realm.has_past)
         hf_notify_backlog_add(&nt->backlog, nt->watch.index, hf_buf_slice(&nt->watch.changes));
     if (nt->watch.n_topics != 0)
-        send_all(nt);
+        hf_notify_enqueue(nt, (struct hf_notify_record){.kind = HF_RECORD_CHANGES, .index = nt->watch.index},
+                          hf_slice(NULL, 0), hf_buf_slice(&nt->watch.changes));
     if (nt->watch.changes.cap > HF_NOTIFY_CHANGES_KEPT_BYTES)
         hf_buf_free(&nt->watch.changes);
     nt->watch.changes.len = 0;
@@ -305,27 +271,13 @@ void hf_notify_watch_note(struct hf_notify *nt, const struct hf_feed_record *r)
 
 /* ---- those that hear nothing for long ---------------------------------------------------------------- */
 
-struct reminding {
-    uint64_t middle, index;
-};
-
-static void remind(void *data, struct hf_notify_topic *t)
-{
-    const struct reminding *r = data;
-    struct hf_notify_message message = {0};
-
-    if (hf_subscription_is_told(t->kind))
-        return;
-    begin(&message, t, r->index);
-    HF_LIST_EACH (struct hf_notify_subscription, s, &t->subscriptions, in_topic)
-        if (s->after < r->middle)
-            send(&message, s, r->index);
-    hf_reply_free(&message.push);
-}
-
 void hf_notify_watch_remind(struct hf_notify *nt, uint64_t middle, uint64_t index)
 {
-    hf_notify_topics_visit(nt, remind, &(struct reminding){middle, index});
+    uint8_t body[sizeof middle];
+
+    hf_store_u64(body, middle);
+    hf_notify_enqueue(nt, (struct hf_notify_record){.kind = HF_RECORD_REMINDER, .index = index}, hf_slice(NULL, 0),
+                      hf_slice(body, sizeof body));
 }
 
 void hf_notify_watch_tick(struct hf_notify *nt)

@@ -91,8 +91,27 @@ static void unmark(struct hf_net_conn *c)
     if (!c->is_dirty)
         return;
     c->is_dirty = false;
+    if (c->in_postponed.user != NULL) {
+        hf_fair_remove(&net->postponed, &c->in_postponed);
+        return;
+    }
     net->n_dirty--;
     hf_list_remove(&net->dirty, &c->in_dirty);
+}
+
+void hf_net_conn_postpone(struct hf_net_conn *c)
+{
+    struct hf_net *net = c->net;
+
+    if (c->in_postponed.user != NULL || (c->is_closing && !c->is_gone))
+        return;
+    unmark(c);
+    c->is_dirty = true;
+    if (!c->is_gone)
+        c->owner = hf_tenants_account(c->login.user);
+    hf_fair_append(&net->postponed, c->owner, &c->in_postponed);
+    if (!hf_timer_is_active(&net->next_turn))
+        net->env->timer_start(net->env, &net->next_turn, 0);
 }
 
 /* ---- clients that have yet to say AUTH ------------------------------------------------------------ */
@@ -178,6 +197,7 @@ static bool can_take(struct hf_net_conn *c)
     const struct hf_net_config *config = &c->net->config;
 
     if (c->net->clients->config.is_held || c->is_held || c->sync != NULL || hf_login_is_throttled(&c->login) ||
+        c->notify.behind.list != NULL || c->is_yielding ||
         (!c->is_paced && !c->has_sql_writer && !hf_holder_may_read(&c->account.holder)) ||
         (hf_login_is_needed(&c->login) && hf_net_conn_unread(c) > HF_NET_STRANGER_OUTPUT_BYTES))
         return false;
@@ -273,6 +293,7 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
     duration_us = (net->env->boot_ns(net->env) - started_ns) / 1000;
     hf_histogram_record(stats->duration_us, duration_us);
     hf_login_count_time(&c->login, duration_us * 1000);
+    net->local_ns += duration_us * 1000;
     hf_load_count(net->config.load, c->login.user, c->client.realm, command, args, reply->buf.len, duration_us * 1000);
     if (!(command->flags & HF_CMD_NO_AUTH)) /* a client without a login must not displace entries */
         hf_net_slowlog_note(c, args, duration_us);
@@ -291,7 +312,7 @@ enum hf_outcome hf_net_conn_run_local(struct hf_net_conn *c, const struct hf_com
         hf_login_reset(&c->login);
         hf_notify_reset(&c->notify);
     }
-    if (!c->is_closing && (c->client.is_monitor || net->monitors != NULL))
+    if (!c->is_closing && (c->client.is_monitor || net->n_monitors != 0))
         hf_net_monitor_update(c);
     return outcome;
 }
@@ -387,7 +408,7 @@ static void run_import(struct hf_net_conn *c, const struct hf_command *command, 
     if (hf_net_multi_queue(c, row, &words, &reply)) {
         answer(c, &reply);
     } else {
-        if (c->net->monitors != NULL)
+        if (c->net->n_monitors != 0)
             hf_net_monitor_report(c, c->client.database, command, args);
         submit(c, row, &words, c->client.read_level, c->client.bound_ms);
     }
@@ -415,7 +436,7 @@ static void run_sync(struct hf_net_conn *c)
 /* Runs a command that has passed all checks and is not queued in a transaction. SET takes the last branch. */
 static void run(struct hf_net_conn *c, const struct hf_command *command, const struct hf_args *args)
 {
-    if (c->net->monitors != NULL) {
+    if (c->net->n_monitors != 0) {
         if (command->special == HF_SPECIAL_EXEC)
             hf_net_multi_report(c);
         hf_net_monitor_report(c, c->client.database, command, args);
@@ -514,6 +535,20 @@ static bool writes_data(const struct hf_command *row)
            ((row->flags & (HF_CMD_WRITE | HF_CMD_ADMIN)) == HF_CMD_WRITE && row->doc.group != HF_GROUP_PUBSUB);
 }
 
+/* The LOCAL commands of all clients share a stint, and a writer waits for the deliveries that writes have caused. */
+static bool must_yield(struct hf_net_conn *c, const struct hf_command *command)
+{
+    if (command->flags & HF_CMD_WRITE)
+        return !c->is_urgent && hf_notify_is_behind(c->net->notify) &&
+               !(command->flags & (HF_CMD_ADMIN | HF_CMD_OPERATE)) && traffic_of(c, command) == HF_TRAFFIC_DATA &&
+               hf_notify_wait_for_room(&c->notify, command->doc.group == HF_GROUP_PUBSUB);
+    if (!(command->flags & HF_CMD_LOCAL) || c->net->local_ns < HF_STINT_NS)
+        return false;
+    c->is_yielding = true;
+    hf_net_conn_postpone(c);
+    return true;
+}
+
 /* Checks a command, and runs it or answers with an error. `command` is NULL if it has not been resolved. Returns false
  * if it must wait for all earlier replies, or for its user's rate limit.
  *
@@ -545,6 +580,8 @@ static bool run_command(struct hf_net_conn *c, const struct hf_command *command,
         hf_net_login_ask_leader(c);
         return false;
     }
+    if (command != NULL && must_yield(c, command))
+        return false;
     if (hf_login_is_limited(&c->login) && !is_within_rates(c, command, args))
         return false;
 
@@ -699,7 +736,7 @@ static bool are_equal(const struct hf_resp_limits *a, const struct hf_resp_limit
 }
 
 /* Passes the replies that have accumulated to the codec as one block, so that a pipeline needs one write. */
-static void write_output(struct hf_net_conn *c)
+void hf_net_conn_write(struct hf_net_conn *c)
 {
     struct hf_net_block *b = c->out;
 
@@ -787,7 +824,7 @@ static void finish_block(struct hf_net_conn *c, const char *refusal)
         return;
     send_control(c, HF_NET_OUTPUT_CONTINUE, refusal);
     if (is_in_command) /* the transfer need not wait for the end of the turn */
-        write_output(c);
+        hf_net_conn_write(c);
 }
 
 /* Runs the commands of c->in, if any, as far as the limits allow. A block that has paused the codec is kept until the
@@ -880,6 +917,8 @@ static void on_message(struct hf_stream *s, struct hf_message *m)
     hf_net_taken_look(c);
     if (c->notify.tracker != NULL && !is_ending(c))
         hf_notify_tracking_wake(c->notify.nt, c->active_ms);
+    if (hf_net_is_notified(c))
+        (void)hf_notify_wait_for_deliveries(&c->notify);
     take_commands(c);
     if (!is_short || c->in_flight_bytes > HF_ACCOUNT_PRESSED_BYTES || hf_account_was_large(&c->account))
         hf_account_update(&c->account);
@@ -960,12 +999,31 @@ static bool has_said_all(const struct hf_net_conn *c)
     return c->client.close_after_reply || (c->has_ended && !c->is_stopped);
 }
 
-/* Runs at the end of a loop turn in which the connection was marked, for example by a reply. The output goes first,
- * because sending it may end the limit that has stopped the input. Closing comes last, after the final reply. */
-void hf_net_conn_attend(struct hf_net_conn *c)
+static void finish(struct hf_net_conn *c, struct hf_stint *stint)
 {
     struct hf_net *net = c->net;
 
+    unmark(c);
+    if (!hf_notify_finish(&c->notify, stint)) {
+        hf_net_conn_postpone(c);
+        return;
+    }
+    hf_free(c);
+    hf_net_stream_gone(net);
+}
+
+/* Runs at the end of a loop turn in which the connection was marked, for example by a reply. The output goes first,
+ * because sending it may end the limit that has stopped the input. Closing comes last, after the final reply. */
+void hf_net_conn_attend(struct hf_net_conn *c, struct hf_stint *stint)
+{
+    struct hf_net *net = c->net;
+
+    if (c->is_gone) {
+        finish(c, stint);
+        return;
+    }
+    if (c->is_yielding)
+        c->is_yielding = c->waits_for_empty = false;
     if (c->client.close_after_reply && !c->is_input_ignored && c->session == NULL) {
         c->is_input_ignored = true;
         take_commands(c); /* discards them */
@@ -978,13 +1036,18 @@ void hf_net_conn_attend(struct hf_net_conn *c)
         hf_net_conn_close(c, false);
         return;
     }
+    if (c->parked != NULL) {
+        hf_net_requests_resume(c, stint);
+        if (c->is_closing)
+            return;
+    }
     if (c->notify.tracker != NULL)
         hf_notify_tracking_release(&c->notify);
     if (!c->is_over_limit) {
         size_t unread;
 
         hf_net_requests_encode(c, false);
-        write_output(c);
+        hf_net_conn_write(c);
         unread = hf_net_conn_unread(c);
         c->is_over_limit = unread > hf_net_conn_output_max(c);
         if (!c->is_over_limit && unread > HF_NET_UNCOUNTED_BYTES) { /* a shared message may have been copied */
@@ -1073,7 +1136,7 @@ void hf_net_conn_tick(struct hf_net_conn *c, uint64_t now_ms)
     hf_net_taken_look(c);
     look_at_unread(c, now_ms);
     hf_account_tick(&c->account);
-    if (hf_account_is_waiting(&c->account))
+    if (hf_account_is_waiting(&c->account) || c->notify.behind.list != NULL)
         c->active_ms = now_ms;
     if (c->sync != NULL)
         hf_net_sync_tick(c);
@@ -1124,6 +1187,7 @@ static void leave(struct hf_net_conn *c)
         hf_net_sync_leave(c);
     c->client.is_monitor = false;
     hf_net_monitor_update(c);
+    c->owner = hf_tenants_account(c->login.user);
     hf_login_leave(&c->login);
     hf_notify_detach(&c->notify);
     hf_net_requests_drop(c);
@@ -1138,7 +1202,7 @@ void hf_net_conn_close(struct hf_net_conn *c, bool flush)
         return;
     if (flush) {
         hf_net_requests_encode(c, true);
-        write_output(c);
+        hf_net_conn_write(c);
     }
     leave(c);
     hf_stream_close(c->stream, flush);
@@ -1147,7 +1211,6 @@ void hf_net_conn_close(struct hf_net_conn *c, bool flush)
 static void on_close(struct hf_stream *s, int rc)
 {
     struct hf_net_conn *c = s->data;
-    struct hf_net *net = c->net;
 
     if (rc != 0 && hf_stream_unconfirmed(s) != 0)
         hf_net_taken_end(c, false);
@@ -1158,8 +1221,9 @@ static void on_close(struct hf_stream *s, int rc)
     hf_client_drop_fieldsets(&c->client);
     hf_account_close(&c->account);
     hf_login_free(&c->login);
-    hf_free(c);
-    hf_net_stream_gone(net);
+    c->in = c->out = NULL;
+    c->is_gone = true;
+    finish(c, &(struct hf_stint){.is_over = true});
 }
 
 static const struct hf_stream_events conn_events = {
@@ -1194,6 +1258,7 @@ struct hf_net_conn *hf_net_conn_accept(struct hf_net *net, struct hf_stream *s, 
         hf_codec_set_payer(c->stream, c->account.holder.payer);
     hf_payer_take_over(c->account.holder.payer, c);
     c->active_ms = c->progress_ms = c->client.connected_ms;
+    c->notify.payer = c->account.holder.payer;
     hf_notify_attach(net->notify, &c->notify, &c->client);
     hf_list_append(&net->conns, &c->in_conns);
     net->n_streams++;

@@ -18,9 +18,9 @@
  *
  * In each loop turn, on_message submits commands, and replies from the routes are moved to the output block of their
  * connection as far as their order allows. One task then visits the marked connections to write, resume
- * reading or close. Connections are closed only by that task, by the stream itself and by hf_net_close; a command can
- * cause the latter, which sets is_closing. A connection is freed only in its stream's on_close, so no other code has to
- * expect it to disappear. */
+ * reading or close. Those that exceed its stint are postponed, and their owners take turns. Connections are closed only
+ * by that task, by the stream itself and by hf_net_close; a command can cause the latter, which sets is_closing. A
+ * connection is freed only in or after its stream's on_close, so no other code has to expect it to disappear. */
 #ifndef HF_REDIS_INTERNAL_H
 #define HF_REDIS_INTERNAL_H
 
@@ -97,7 +97,7 @@ struct hf_net_share;
 struct hf_net_request {
     struct hf_dispatch_req req; /* must be first: the route frees the block if the client disconnects */
     struct hf_net_conn *conn;
-    struct hf_net_request *next;
+    struct hf_net_request *next, *next_parked;
     struct hf_net_txn *txn;              /* EXEC: owns the bytes of the words; otherwise NULL */
     uint8_t *input;                      /* a large command: the owned input buffer with its words; else NULL */
     struct hf_net_share *share;          /* a large push message, in place of req.reply; else NULL */
@@ -110,6 +110,7 @@ struct hf_net_request {
     uint64_t awaited_change;             /* see hf_notify_is_confirmed */
     struct hf_verifiers_wait *verifiers; /* the reply waits for them; usually NULL */
     bool is_done;                        /* req.reply is complete and waits for the earlier replies */
+    bool is_parked;                      /* the route has answered, but queued deliveries come first */
     bool is_finishing;                   /* except that the LOCAL commands of EXEC are running */
     bool is_muted;
     bool wants_index;
@@ -130,10 +131,11 @@ struct hf_net_conn {
     struct hf_net_block *out;           /* to be sent to the codec in this turn; may be NULL or empty */
     struct hf_resp_limits codec_limits; /* as last sent to the codec */
     struct hf_net_request *head, *tail;
-    uint32_t in_flight;         /* requests submitted to the route and not yet answered */
-    size_t in_flight_bytes;     /* their blocks */
-    uint64_t answer_bytes;      /* expected size of a reply, based on recent ones */
-    size_t held_bytes;          /* replies that are not yet encoded, and their blocks */
+    struct hf_net_request *parked, *last_parked; /* they count as in flight */
+    uint32_t in_flight;                          /* requests submitted to the route and not yet answered */
+    size_t in_flight_bytes;                      /* their blocks */
+    uint64_t answer_bytes;                       /* expected size of a reply, based on recent ones */
+    size_t held_bytes;                           /* replies that are not yet encoded, and their blocks */
     size_t shared_bytes;        /* the part of held_bytes that counts in the account of another subscriber */
     size_t converted_bytes;     /* kept by the owner of the session */
     struct hf_net_txn *txn;     /* NULL: not in MULTI, and nothing watched */
@@ -156,14 +158,18 @@ struct hf_net_conn {
     bool is_redirected, is_held;  /* see drain.c */
     bool has_sql_writer;          /* its last SQL.RUN has left a write transaction open */
     bool is_taking;               /* the commands of `in` are running */
+    bool is_yielding;             /* its next command waits for its turn in net->postponed */
     bool is_closing;
-    bool is_dirty;
+    bool is_dirty;             /* in net->dirty or net->postponed */
+    bool is_gone;              /* its stream has closed, and it remains until its subscriptions have ended */
+    bool is_monitor;           /* it counts in net->n_monitors */
     uint64_t refused_ms;       /* when the command that is being skipped was refused */
     uint64_t lasting_since_ms; /* since when unread output exceeds output_lasting_bytes; 0 = it does not */
     uint64_t progress;         /* commands run plus bytes sent; see HF_NET_LAST_ANSWERS_MS */
     uint64_t progress_ms;      /* when that last changed */
     struct hf_list_node in_conns, in_dirty;
-    struct hf_net_conn *next_monitor;
+    struct hf_fair_node in_postponed;
+    uint64_t owner; /* with in_postponed */
 };
 
 struct hf_net_local_data {
@@ -191,9 +197,11 @@ struct hf_net {
     struct hf_task task;
     uint64_t task_ms; /* when it last ran */
     struct hf_timer tick, next_turn;
-    struct hf_list conns;         /* all that are not closing */
-    struct hf_net_conn *monitors; /* those that have sent MONITOR */
+    struct hf_list conns; /* all that are not closing */
+    uint32_t n_monitors;
     struct hf_list dirty;
+    struct hf_fair_queue postponed; /* marked connections for later loop turns */
+    uint64_t local_ns;              /* the time of LOCAL commands since next_turn has fired */
     uint32_t n_dirty, n_parts;
     uint32_t n_streams; /* connections whose stream has not closed yet */
     uint64_t commands_at_tick;
@@ -254,10 +262,14 @@ void hf_net_conn_put_raw(struct hf_net_conn *c, struct hf_slice bytes);
 void hf_net_conn_close(struct hf_net_conn *c, bool flush);
 /* Schedules hf_net_conn_attend for the end of this loop turn. */
 void hf_net_conn_mark(struct hf_net_conn *c);
+/* Schedules it for a later loop turn, in the turn of its tenant or user. */
+void hf_net_conn_postpone(struct hf_net_conn *c);
+/* Passes c->out to the codec. */
+void hf_net_conn_write(struct hf_net_conn *c);
 /* Called once a second. Closes the connection if it has exceeded a time limit. */
 void hf_net_conn_tick(struct hf_net_conn *c, uint64_t now_ms);
 /* Writes output, resumes reading or closes the connection, as necessary. */
-void hf_net_conn_attend(struct hf_net_conn *c);
+void hf_net_conn_attend(struct hf_net_conn *c, struct hf_stint *stint);
 /* Bytes of input that have not become commands yet. */
 size_t hf_net_conn_input_bytes(const struct hf_net_conn *c);
 /* The limit on hf_net_conn_unread. */
@@ -373,6 +385,13 @@ void hf_net_request_submit(struct hf_net_conn *c, struct hf_net_request *request
 void hf_net_request_answer(struct hf_net_conn *c, struct hf_reply *reply, enum hf_outcome outcome, bool is_muted);
 /* Queues a copy of a push message, ahead of the first request whose reply has not arrived. */
 void hf_net_request_push(struct hf_net_conn *c, struct hf_slice flat);
+/* Continues with the parked replies. It may close the connection. */
+void hf_net_requests_resume(struct hf_net_conn *c, struct hf_stint *stint);
+/* Reports whether the connection may receive output that it has not requested. */
+static inline bool hf_net_is_notified(const struct hf_net_conn *c)
+{
+    return c->notify.tracker != NULL || c->notify.n_subscriptions != 0 || c->is_monitor;
+}
 /* Reports whether the first reply can be sent. */
 static inline bool hf_net_has_answer(const struct hf_net_conn *c)
 {

@@ -75,28 +75,18 @@ void hf_net_monitor_report(struct hf_net_conn *c, unsigned database, const struc
     put_line(&line, c, database, hf_net_show_statements(args, &statements) ? &statements : args);
     hf_free(statements.at);
     hf_reply_status(&reply, (const char *)line.data);
-    for (struct hf_net_conn *m = c->net->monitors; m != NULL; m = m->next_monitor) {
-        /* A connection whose user has changed is closed only at the end of the loop turn. */
-        if (m->sync == NULL && !m->client.killed && !m->client.close_after_reply &&
-            (!c->net->have_rights_changed || hf_net_monitor_is_allowed(m)))
-            hf_net_request_push(m, hf_buf_slice(&reply.buf));
-    }
+    hf_notify_monitor(c->net->notify, hf_buf_slice(&reply.buf));
     hf_reply_free(&reply);
     hf_buf_free(&line);
 }
 
 void hf_net_monitor_update(struct hf_net_conn *c)
 {
-    struct hf_net_conn **at = &c->net->monitors;
-
     if (c->client.is_monitor && !hf_net_monitor_is_allowed(c)) /* it has logged in as another user */
         c->client.close_after_reply = true;
-    while (*at != NULL && *at != c)
-        at = &(*at)->next_monitor;
-    if (*at != NULL && !c->client.is_monitor) {
-        *at = c->next_monitor;
-    } else if (*at == NULL && c->client.is_monitor) {
-        c->next_monitor = NULL;
-        *at = c;
-    }
+    if (c->is_monitor == c->client.is_monitor)
+        return;
+    c->is_monitor = c->client.is_monitor;
+    c->net->n_monitors += c->is_monitor ? 1 : UINT32_MAX;
+    hf_notify_monitor_update(&c->notify);
 }

@@ -13,6 +13,8 @@
 #include <inttypes.h>
 
 #define TICK_MS 1000
+/* About the work of a write (base/stint.h). */
+#define ATTEND_ITEMS 32u
 
 /* ---- what LOCAL commands may ask ----------------------------------------------------------------- */
 
@@ -288,8 +290,27 @@ static const struct hf_rights_user *notify_user(struct hf_notify_conn *c)
     return HF_CONTAINER_OF(c, struct hf_net_conn, notify)->login.user;
 }
 
-static const struct hf_notify_events notify_events = {notify_push, notify_wake, notify_has_requests_in_flight,
-                                                      notify_wants_leader, notify_user};
+/* A connection whose user has changed is closed only at the end of the loop turn. */
+static bool notify_may_monitor(struct hf_notify_conn *c)
+{
+    const struct hf_net_conn *m = HF_CONTAINER_OF(c, struct hf_net_conn, notify);
+
+    return m->sync == NULL && !m->client.close_after_reply &&
+           (!m->net->have_rights_changed || hf_net_monitor_is_allowed(m));
+}
+
+/* The debt is capped, so that a tenant does not wait much longer than its deliveries take. */
+static void notify_count_time(struct hf_notify_conn *c, uint64_t ns)
+{
+    struct hf_login *l = &HF_CONTAINER_OF(c, struct hf_net_conn, notify)->login;
+
+    if (!hf_login_is_far_over_time(l))
+        hf_login_count_time(l, ns);
+}
+
+static const struct hf_notify_events notify_events = {notify_push,         notify_wake, notify_has_requests_in_flight,
+                                                      notify_wants_leader, notify_user, notify_may_monitor,
+                                                      notify_count_time};
 
 bool hf_net_lacks_replicas(const struct hf_net *net)
 {
@@ -331,6 +352,7 @@ static void finish_close(struct hf_net *net)
     if (net->clients->config.rights)
         hf_rights_remove_callback(net->clients->config.rights, net);
     hf_notify_free(net->notify);
+    hf_fair_free(&net->postponed);
     hf_net_requests_free_spare(net);
     hf_net_slowlog_clear(net);
     hf_free(net->command_stats);
@@ -347,18 +369,29 @@ void hf_net_stream_gone(struct hf_net *net)
         net->env->post(net->env, &net->task);
 }
 
+static void attend(struct hf_net_conn *c, struct hf_stint *stint)
+{
+    uint32_t former = hf_payer_use(c->account.holder.payer);
+
+    (void)hf_stint_count(stint, c->net->env, ATTEND_ITEMS + (c->held_bytes + hf_net_conn_unsent(c)) / 64);
+    hf_net_conn_attend(c, stint);
+    (void)hf_payer_use(former);
+}
+
 static void on_task(struct hf_task *task)
 {
     struct hf_net *net = task->data;
+    struct hf_stint stint = {0};
 
     net->task_ms = net->env->boot_ms(net->env);
     /* Who has more to do afterwards is on the list again, for the next turn. */
     for (uint32_t n = net->n_dirty; n != 0 && !hf_list_is_empty(&net->dirty); n--) {
         struct hf_net_conn *c = HF_LIST_FIRST(struct hf_net_conn, &net->dirty, in_dirty);
-        uint32_t former = hf_payer_use(c->account.holder.payer);
 
-        hf_net_conn_attend(c);
-        (void)hf_payer_use(former);
+        if (stint.is_over)
+            hf_net_conn_postpone(c);
+        else
+            attend(c, &stint);
     }
     hf_notify_tracking_flush(net->notify);
     if (net->have_rights_changed)
@@ -370,8 +403,18 @@ static void on_task(struct hf_task *task)
 static void on_next_turn(struct hf_timer *timer)
 {
     struct hf_net *net = timer->data;
+    struct hf_stint stint = {0};
+    struct hf_net_conn *c;
 
-    net->evicted_bytes = 0;
+    net->evicted_bytes = net->local_ns = 0;
+    net->task_ms = net->env->boot_ms(net->env);
+    while (!stint.is_over && net->local_ns < HF_STINT_NS &&
+           (c = HF_FAIR_ITEM(struct hf_net_conn, hf_fair_first(&net->postponed), in_postponed)) != NULL) {
+        hf_fair_end_turn(&net->postponed, c->owner);
+        attend(c, &stint);
+    }
+    if (hf_fair_first(&net->postponed) != NULL)
+        net->env->timer_start(net->env, timer, 0);
     net->env->post(net->env, &net->task);
 }
 
@@ -478,6 +521,7 @@ struct hf_net *hf_net_open(struct hf_env *env, const struct hf_net_config *confi
                                                             .ops = ops,
                                                             .front = &notify_events,
                                                             .stats = stats,
+                                                            .holders = clients->config.holders,
                                                             .seed = config->seed,
                                                             .backlog_bytes = config->backlog_bytes});
     hf_dispatcher_set_local_handler(dispatcher, on_asked, net);

@@ -21,6 +21,8 @@
 
 /* A reply in a buffer of at most this size is copied if it can join the previous one, and the buffer is reused. */
 #define SPARE_BYTES_MAX 512u
+/* With so many connections to write, messages do not accumulate until it is the turn of theirs. */
+#define CROWD 256u
 
 static struct hf_net_request *new_request(struct hf_net *net, size_t extra)
 {
@@ -286,11 +288,16 @@ static void begin_watch(struct hf_net_conn *c, struct hf_notify_subscription *wa
     hf_login_count_time(&c->login, env->boot_ns(env) - started_ns);
 }
 
+static bool is_watch(const struct hf_dispatch_req *req)
+{
+    return (req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_LISTEN;
+}
+
 /* Dispatch has finished the command, with its reply or an error. The slow log, the audit log and the other observers
  * come first, because the request is freed as soon as its reply passes to the codec. */
-static void on_answer(struct hf_dispatch_req *req)
+static void take_answer(struct hf_net_request *request)
 {
-    struct hf_net_request *request = HF_CONTAINER_OF(req, struct hf_net_request, req);
+    struct hf_dispatch_req *req = &request->req;
     struct hf_net_conn *c = request->conn;
     struct hf_args words = request->req.args;
     struct hf_notify_subscription *watch = NULL;
@@ -315,7 +322,7 @@ static void on_answer(struct hf_dispatch_req *req)
         hf_net_drain_note_sql(c, req);
     if (req->command->flags & HF_CMD_ADMIN)
         await_verifiers(request, &words);
-    if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_LISTEN)
+    if (is_watch(req))
         watch = open_watch(c, &words, req);
     /* A larger answer counts at once, smaller ones bring the expectation down bit by bit. */
     if (req->reply.buf.len >= c->answer_bytes)
@@ -343,6 +350,42 @@ static void on_answer(struct hf_dispatch_req *req)
         begin_watch(c, watch);
     check_limit(c);
     hf_net_conn_mark(c);
+}
+
+/* A reply is parked while deliveries that precede it are queued (R46). So is that to HF.WATCH, which may search the
+ * history, and therefore needs a stint. */
+static void on_answer(struct hf_dispatch_req *req)
+{
+    struct hf_net_request *request = HF_CONTAINER_OF(req, struct hf_net_request, req);
+    struct hf_net_conn *c = request->conn;
+
+    if (!(hf_net_is_notified(c) && hf_notify_wait_for_deliveries(&c->notify)) && c->parked == NULL && !is_watch(req)) {
+        take_answer(request);
+        return;
+    }
+    request->is_parked = true;
+    *(c->parked != NULL ? &c->last_parked->next_parked : &c->parked) = request;
+    c->last_parked = request;
+    c->held_bytes += req->reply.buf.len;
+    check_limit(c);
+    hf_net_conn_mark(c);
+}
+
+void hf_net_requests_resume(struct hf_net_conn *c, struct hf_stint *stint)
+{
+    struct hf_net_request *request;
+
+    while ((request = c->parked) != NULL && c->notify.behind.list == NULL) {
+        bool is_slow = is_watch(&request->req);
+
+        c->parked = request->next_parked;
+        c->held_bytes -= request->req.reply.buf.len;
+        take_answer(request);
+        if (hf_stint_count(stint, c->net->env, is_slow ? HF_STINT_ITEMS_UNTIMED : 1) && c->parked != NULL) {
+            hf_net_conn_postpone(c);
+            return;
+        }
+    }
 }
 
 struct hf_net_request *hf_net_request_new(struct hf_net_conn *c, const struct hf_command *command, uint32_t n_words,
@@ -484,9 +527,11 @@ void hf_net_request_answer(struct hf_net_conn *c, struct hf_reply *reply, enum h
 void hf_net_request_push(struct hf_net_conn *c, struct hf_slice flat)
 {
     struct hf_net_request *request, *before = c->in_flight == 0 ? c->tail : NULL;
+    uint32_t former;
 
-    if (c->is_over_limit || c->is_closing)
+    if (c->is_over_limit || c->is_closing || c->client.killed)
         return;
+    former = hf_payer_use(c->account.holder.payer);
     for (request = before != NULL ? NULL : c->head; request != NULL && request->is_done; request = request->next)
         before = request;
     request = new_request(c->net, 0);
@@ -506,8 +551,11 @@ void hf_net_request_push(struct hf_net_conn *c, struct hf_slice flat)
     c->held_bytes += held_bytes_of(request);
     if (request->share == NULL) /* or all subscribers would have a part at the same time */
         hf_net_requests_encode(c, false);
+    if (hf_net_conn_unsent(c) > HF_NET_UNCOUNTED_BYTES && (c->net->n_dirty > CROWD || c->net->postponed.users.n != 0))
+        hf_net_conn_write(c);
     check_limit(c);
     hf_net_conn_mark(c);
+    (void)hf_payer_use(former);
 }
 
 /* Callers may be using a request that has a command, but never another one. */
@@ -530,12 +578,12 @@ void hf_net_requests_drop(struct hf_net_conn *c)
 {
     for (struct hf_net_request *request; (request = c->head) != NULL;) {
         c->head = request->next;
-        if (request->is_done)
-            free_request(c->net, request);
-        else if (hf_audit_wanted != 0)
+        if (!request->is_done && hf_audit_wanted != 0)
             audit_request(request, hf_slice(NULL, 0));
+        if (request->is_done || request->is_parked)
+            free_request(c->net, request);
     }
-    c->tail = NULL;
+    c->tail = c->parked = NULL;
     c->in_flight = 0;
     c->in_flight_bytes = 0;
     c->held_bytes = 0;

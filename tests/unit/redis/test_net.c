@@ -4,6 +4,7 @@
 #include "test_leader.h"
 #include "test_listen.h"
 #include "test_multi.h"
+#include "test_queue.h"
 #include "test_rates.h"
 #include "test_session.h"
 #include "test_tracking.h"
@@ -951,6 +952,7 @@ int main(void)
     test_endings_add(t);
     test_leader_add(t);
     test_listen_add(t);
+    test_queue_add(t);
     test_tracking_add(t);
     test_multi_add(t);
     test_rates_add(t);
