@@ -265,7 +265,7 @@ def test_r870_slow_commands_of_the_node_make_only_their_tenant_wait():
         assert "user=b" not in "".join(line for line in node.log_text().splitlines() if "slow-commands" in line)
 
 
-def test_r870_a_burst_of_watches_cannot_search_the_history_for_long():
+def test_r870_a_burst_of_watches_makes_only_their_tenant_wait():
     with Cluster(1) as c:
         node = c.node(1)
         conn = tenant(node, "a")
@@ -279,7 +279,13 @@ def test_r870_a_burst_of_watches_cannot_search_the_history_for_long():
             for _ in range(16):
                 watcher.send("HF.WATCH", "absent", "FROM", first)
         node.resume()
-        assert any("OVERLOADED" in str(watcher.read()) for _ in range(16) for watcher in watchers)
+        assert [watcher.read() for watcher in watchers] == [first] * len(watchers)
+
+        def is_delayed():
+            conn.send("PING")
+            return "rule=slow-commands" in node.log_text()
+        wait_for("the tenant to be charged for the searches", is_delayed)
+        assert tenant(node, "b").call("SET", "k", 1) == "OK"
 
 
 if __name__ == "__main__":

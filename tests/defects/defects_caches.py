@@ -32,3 +32,8 @@ defect("a-node-behind-is-relied-on", "R46", "clients keep values although their 
        (TRACKING, "    if (now_ms - tr->sure_ms >= HF_NOTIFY_TRACKING_BEHIND_MS) {",
         "    if (now_ms - tr->sure_ms >= HF_NOTIFY_TRACKING_BEHIND_MS && !$a-node-behind-is-relied-on) {"),
        case="test_net test_clients_of_a_node_that_is_behind_keep_nothing_for_long")
+
+defect("reply-passes-invalidation", "R46", "a reply is sent before an invalidation that is still queued",
+       ("src/front/notify/queue.c", "    return c->tracker != NULL && ",
+        "    return !$reply-passes-invalidation && c->tracker != NULL && "),
+       case="test_net test_a_reply_does_not_pass_a_queued_invalidation")

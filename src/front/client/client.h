@@ -406,7 +406,7 @@ void hf_login_count_reply(struct hf_login *l, enum hf_traffic traffic, uint64_t 
 uint64_t hf_login_throttle_ms(struct hf_login *l, enum hf_traffic traffic);
 /* Counts work that a request has done on the loop thread. A tenant that exceeds its share of that thread waits. */
 void hf_login_count_time(struct hf_login *l, uint64_t ns);
-/* Reports whether requests that were already in flight have taken the tenant far beyond that share. */
+/* Reports whether work that could not wait has taken the tenant far beyond that share. */
 bool hf_login_is_far_over_time(const struct hf_login *l);
 
 /* ---- the audit log -------------------------------------------------------------------------------- */

@@ -125,7 +125,7 @@ void hf_notify_backlog_add(struct hf_notify_backlog *h, uint64_t index, struct h
     b->last = index;
 }
 
-void hf_notify_backlog_visit(const struct hf_notify_backlog *h, uint64_t after,
+void hf_notify_backlog_visit(const struct hf_notify_backlog *h, uint64_t after, uint64_t until,
                              void (*cb)(void *data, uint64_t index, struct hf_slice changes), void *data)
 {
     for (const struct hf_notify_block *b = h->first; b != NULL; b = b->next) {
@@ -135,10 +135,21 @@ void hf_notify_backlog_visit(const struct hf_notify_backlog *h, uint64_t after,
             uint64_t index = hf_read_u64(&in);
             struct hf_slice changes = hf_read_slice(&in);
 
+            if (index > until)
+                return;
             if (index > after)
                 cb(data, index, changes);
         }
     }
+}
+
+uint64_t hf_notify_backlog_next(const struct hf_notify_backlog *h, uint64_t after)
+{
+    const struct hf_notify_block *b = after >= h->after ? h->first : NULL;
+
+    while (b != NULL && b->last <= after)
+        b = b->next;
+    return b != NULL ? b->last : 0;
 }
 
 uint64_t hf_notify_backlog_newest(const struct hf_notify_backlog *h, size_t bytes)

@@ -109,12 +109,13 @@ struct hf_notify_history {
 /* In the queue it is followed by its name and its body. */
 struct hf_notify_record {
     enum {
-        HF_RECORD_MESSAGE,   /* channel, message */
-        HF_RECORD_EVENT,     /* the same for a keyspace event */
-        HF_RECORD_MONITOR,   /* body: a flat reply */
-        HF_RECORD_CHANGES,   /* body: those of one entry, in the format of backlog.c */
-        HF_RECORD_REMINDER,  /* body: u64 index, below which a watch needs one */
-        HF_RECORD_KEY,       /* key, references to trackers */
+        HF_RECORD_MESSAGE,  /* channel, message */
+        HF_RECORD_EVENT,    /* the same for a keyspace event */
+        HF_RECORD_MONITOR,  /* body: a flat reply */
+        HF_RECORD_CHANGES,  /* body: those of one entry, in the format of backlog.c */
+        HF_RECORD_REMINDER, /* body: u64 index, below which a watch needs one */
+        HF_RECORD_PAST,     /* the history up to `index`, for the watch that has begun at its end; body: u64 its hash */
+        HF_RECORD_KEY,      /* key, references to trackers */
         HF_RECORD_BROADCAST, /* body: tracking.changes */
         HF_RECORD_FLUSH,     /* empties caches */
     } kind;
@@ -146,7 +147,7 @@ struct hf_notify_queue {
     /* the record that is being delivered */
     struct hf_notify_record record;
     struct hf_slice name, body;
-    size_t at; /* in the body */
+    uint64_t at; /* in the body, or the index up to which the history has been searched */
     bool is_begun;
     struct hf_list changed;            /* topics that have yet to receive it */
     struct hf_list_node *next_pattern; /* the same for a message */
@@ -351,6 +352,7 @@ void hf_notify_stop_waiting(struct hf_notify_conn *c);
  * setting `push` and `next`. It returns its items of work, or 0 if nothing was left. */
 uint64_t hf_notify_message_step(struct hf_notify *nt);
 uint64_t hf_notify_watch_step(struct hf_notify *nt);
+uint64_t hf_notify_past_step(struct hf_notify *nt);
 uint64_t hf_notify_broadcast_step(struct hf_notify *nt);
 uint64_t hf_notify_holders_step(struct hf_notify *nt, bool is_void);
 void hf_notify_watch_serve(struct hf_notify_subscription *s);
@@ -497,8 +499,10 @@ void hf_notify_backlog_restart(struct hf_notify_backlog *h, uint64_t index);
 void hf_notify_backlog_free(struct hf_notify_backlog *h);
 /* The changes of one entry may be added in several parts, and are then visited in these. */
 void hf_notify_backlog_add(struct hf_notify_backlog *h, uint64_t index, struct hf_slice changes);
-void hf_notify_backlog_visit(const struct hf_notify_backlog *h, uint64_t after,
+void hf_notify_backlog_visit(const struct hf_notify_backlog *h, uint64_t after, uint64_t until,
                              void (*cb)(void *data, uint64_t index, struct hf_slice changes), void *data);
+/* Returns the last index of the block that continues after this one, or 0 if the backlog lacks that block. */
+uint64_t hf_notify_backlog_next(const struct hf_notify_backlog *h, uint64_t after);
 /* Returns the lowest index after which the backlog has at most this much, in whole blocks. */
 uint64_t hf_notify_backlog_newest(const struct hf_notify_backlog *h, size_t bytes);
 

@@ -84,7 +84,7 @@ void hf_notify_enqueue(struct hf_notify *nt, struct hf_notify_record r, struct h
     } else {
         *(r.kind == HF_RECORD_MONITOR ? &q->ends.monitors : &q->ends.subscribers) = q->added;
     }
-    if (r.kind != HF_RECORD_MESSAGE && r.kind != HF_RECORD_MONITOR)
+    if (r.kind != HF_RECORD_MESSAGE && r.kind != HF_RECORD_MONITOR && r.kind != HF_RECORD_PAST)
         q->ends.writes = q->added;
     if (q->in_behind.user == NULL && !hf_list_holds(&nt->root->turns.ready, &q->in_ready))
         hf_list_append(&nt->root->turns.ready, &q->in_ready);
@@ -242,6 +242,8 @@ static uint64_t step(struct hf_notify *nt)
     case HF_RECORD_CHANGES:
     case HF_RECORD_REMINDER:
         return hf_notify_watch_step(nt);
+    case HF_RECORD_PAST:
+        return hf_notify_past_step(nt);
     case HF_RECORD_BROADCAST:
         return hf_notify_broadcast_step(nt);
     case HF_RECORD_FLUSH:

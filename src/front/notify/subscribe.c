@@ -436,6 +436,9 @@ struct hf_notify_topic *hf_notify_changed_take(struct hf_notify *nt)
 #define MATCHED_BYTE_NS   16u
 #define MATCHING_BURST_NS UINT64_C(2000000000)
 
+/* One match cannot yield, so it may examine only this much more than twice the channel. */
+#define MATCH_BYTES_MAX (2u << 20)
+
 /* Consecutive messages of a channel reach each subscriber as one push of about this size. */
 #define JOINED_BYTES (12u << 10)
 /* The patterns of one step examine about this many bytes. */
@@ -455,7 +458,8 @@ static uint64_t match_patterns(struct hf_notify *nt)
     struct hf_notify_queue *q = &nt->queue;
     uint64_t now_ns = nt != nt->root ? nt->config.env->boot_ns(nt->config.env) : 0;
     uint64_t from_ns = nt->topics.matching_until_ns > now_ns ? nt->topics.matching_until_ns : now_ns;
-    uint64_t given = nt != nt->root ? (now_ns + MATCHING_BURST_NS - from_ns) / MATCHED_BYTE_NS : UINT64_MAX;
+    uint64_t share = (now_ns + MATCHING_BURST_NS - from_ns) / MATCHED_BYTE_NS;
+    uint64_t given = nt != nt->root ? hf_min_u64(share, MATCH_BYTES_MAX + 2 * q->name.len) : UINT64_MAX;
     uint64_t left = given;
     uint64_t n = 0;
 

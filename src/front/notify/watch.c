@@ -85,7 +85,7 @@ static bool is_about(const struct hf_notify_topic *t, const struct changed *c)
 /* ---- what has happened before ---------------------------------------------------------------------- */
 
 struct catching_up {
-    uint64_t index;
+    uint64_t index, items;
     struct hf_notify_subscription *to;
     struct hf_notify_message message;
 };
@@ -111,6 +111,7 @@ static void collect_past(void *data, uint64_t index, struct hf_slice changes)
     while (hf_reader_left(&in) != 0) {
         struct changed c = read_changed(&in);
 
+        u->items++;
         if (!is_about(u->to->topic, &c))
             continue;
         if (u->message.n == 0)
@@ -121,15 +122,47 @@ static void collect_past(void *data, uint64_t index, struct hf_slice changes)
 
 void hf_notify_watch_begin(struct hf_notify_subscription *s)
 {
-    struct catching_up u = {.to = s};
+    struct hf_notify *nt = s->conn->nt;
+    struct hf_notify_record r = {.kind = HF_RECORD_PAST,
+                                 .index = hf_notify_backlog_newest(hf_notify_backlog_of(nt), 0)};
+    uint8_t body[sizeof s->link.hash];
 
-    hf_notify_backlog_visit(hf_notify_backlog_of(s->conn->nt), s->after, collect_past, &u);
+    if (r.index <= s->after)
+        return;
+    hf_store_u64(body, s->link.hash);
+    hf_notify_enqueue(nt, r, hf_slice(NULL, 0), hf_slice(body, sizeof body));
+    s->since = nt->queue.observed = nt->queue.added;
+    hf_notify_deliver_ready(nt->root);
+}
+
+/* Searches one block of the history. */
+uint64_t hf_notify_past_step(struct hf_notify *nt)
+{
+    struct hf_notify_queue *q = &nt->queue;
+    const struct hf_notify_backlog *h = hf_notify_backlog_of(nt);
+    struct catching_up u = {.to = hf_table_find(&nt->topics.subscriptions, hf_load_u64(q->body.ptr))};
+    uint64_t after;
+
+    while (u.to != NULL && u.to->since != q->taken)
+        u.to = hf_table_find_next(&u.to->link);
+    if (u.to == NULL || u.to->conn->is_closing)
+        return 0;
+    after = q->at > u.to->after ? q->at : u.to->after;
+    if (after >= q->record.index)
+        return 0;
+    q->at = hf_min_u64(hf_notify_backlog_next(h, after), q->record.index);
+    if (q->at == 0) { /* newer changes have displaced the rest */
+        hf_notify_disconnect(u.to->conn);
+        return 0;
+    }
+    hf_notify_backlog_visit(h, after, q->at, collect_past, &u);
     send_past(&u);
     hf_reply_free(&u.message.push);
+    return HF_STINT_ITEMS_UNTIMED + u.items / 4;
 }
 
 struct relaying {
-    uint64_t realm, until;
+    uint64_t realm;
     struct hf_feed *to;
 };
 
@@ -139,7 +172,7 @@ static void relay_past(void *data, uint64_t index, struct hf_slice changes)
     struct hf_reader in = hf_reader(changes);
 
     r->to->index = index;
-    while (index <= r->until && hf_reader_left(&in) != 0) {
+    while (hf_reader_left(&in) != 0) {
         struct changed c = read_changed(&in);
 
         hf_feed_past_change(r->to, &(struct hf_change){.key = c.key,
@@ -160,7 +193,7 @@ uint64_t hf_notify_watch_past(void *data, uint64_t realm, uint64_t after, uint64
     if (until > root->history.index || root->history.bytes_max == 0)
         oldest = until;
     after = after > oldest ? after : oldest;
-    hf_notify_backlog_visit(h, after, relay_past, &(struct relaying){realm, until, to});
+    hf_notify_backlog_visit(h, after, until, relay_past, &(struct relaying){realm, to});
     return after;
 }
 

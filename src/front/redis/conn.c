@@ -107,8 +107,7 @@ void hf_net_conn_postpone(struct hf_net_conn *c)
         return;
     unmark(c);
     c->is_dirty = true;
-    if (!c->is_gone)
-        c->owner = hf_tenants_account(c->login.user);
+    c->owner = hf_tenants_account(c->login.user);
     hf_fair_append(&net->postponed, c->owner, &c->in_postponed);
     if (!hf_timer_is_active(&net->next_turn))
         net->env->timer_start(net->env, &net->next_turn, 0);
@@ -504,9 +503,6 @@ static bool is_listening(const struct hf_net_conn *c)
     return c->notify.n_subscriptions != 0 && c->client.protocol == 2;
 }
 
-/* Each may search the whole history, and its time is counted only when it is answered. */
-#define TENANT_WATCHES_IN_FLIGHT 16u
-
 /* Changes of subscriptions can be pipelined while their replies are held (notify/report.c). Any other command waits for
  * them, so that it sees the new counts. */
 static bool must_wait_for_answers(const struct hf_net_conn *c, const struct hf_command *command)
@@ -514,8 +510,6 @@ static bool must_wait_for_answers(const struct hf_net_conn *c, const struct hf_c
     if ((command->flags & HF_CMD_LOCAL) != 0 && command->channels != HF_CHANNELS_NONE)
         return c->in_flight != 0;
     if ((command->flags & HF_CMD_NO_AUTH) != 0 && hf_login_may_change_realm(&c->login))
-        return true;
-    if (command->special == HF_SPECIAL_LISTEN && c->client.realm != 0 && c->in_flight >= TENANT_WATCHES_IN_FLIGHT)
         return true;
     return (command->flags & HF_CMD_FRAMING) != 0 || command == c->net->sync || c->notify.awaited.is_held;
 }
@@ -931,10 +925,13 @@ static void on_message(struct hf_stream *s, struct hf_message *m)
 static size_t measure(struct hf_account *a)
 {
     const struct hf_net_conn *c = HF_CONTAINER_OF(a, struct hf_net_conn, account);
-    size_t output = hf_net_conn_unread(c) - c->shared_bytes + (c->head != NULL ? c->head->reply_at : 0);
-    size_t sent = is_streaming(c) ? hf_stream_peek_queued(c->stream) : 0;
-    size_t input = c->is_taking ? 0 : hf_net_conn_input_bytes(c);
+    size_t output, sent, input;
 
+    if (c->is_gone)
+        return 0;
+    output = hf_net_conn_unread(c) - c->shared_bytes + (c->head != NULL ? c->head->reply_at : 0);
+    sent = is_streaming(c) ? hf_stream_peek_queued(c->stream) : 0;
+    input = c->is_taking ? 0 : hf_net_conn_input_bytes(c);
     return output + sent + c->converted_bytes + (input > a->reserved ? input : a->reserved) + c->in_flight_bytes +
            c->client.multi_bytes;
 }
@@ -944,6 +941,8 @@ static void evict(struct hf_account *a)
 {
     struct hf_net_conn *c = HF_CONTAINER_OF(a, struct hf_net_conn, account);
 
+    if (c->is_gone)
+        return;
     c->is_over_limit = true;
     c->net->evicted_bytes += hf_stream_peek_queued(c->stream);
     c->net->env->timer_start(c->net->env, &c->net->next_turn, 0);
@@ -965,7 +964,7 @@ static bool is_busy(struct hf_account *a)
 {
     const struct hf_net_conn *c = HF_CONTAINER_OF(a, struct hf_net_conn, account);
 
-    return c->in_flight != 0 && !is_waiting_for_data(c);
+    return c->is_gone || (c->in_flight != 0 && !is_waiting_for_data(c));
 }
 
 static void resume(struct hf_account *a)
@@ -1008,6 +1007,8 @@ static void finish(struct hf_net_conn *c, struct hf_stint *stint)
         hf_net_conn_postpone(c);
         return;
     }
+    hf_account_close(&c->account);
+    hf_login_free(&c->login);
     hf_free(c);
     hf_net_stream_gone(net);
 }
@@ -1187,7 +1188,6 @@ static void leave(struct hf_net_conn *c)
         hf_net_sync_leave(c);
     c->client.is_monitor = false;
     hf_net_monitor_update(c);
-    c->owner = hf_tenants_account(c->login.user);
     hf_login_leave(&c->login);
     hf_notify_detach(&c->notify);
     hf_net_requests_drop(c);
@@ -1219,8 +1219,6 @@ static void on_close(struct hf_stream *s, int rc)
     hf_net_block_free(c->in);
     hf_net_block_free(c->out);
     hf_client_drop_fieldsets(&c->client);
-    hf_account_close(&c->account);
-    hf_login_free(&c->login);
     c->in = c->out = NULL;
     c->is_gone = true;
     finish(c, &(struct hf_stint){.is_over = true});

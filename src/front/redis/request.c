@@ -267,32 +267,6 @@ static void accept_absent_library(struct hf_reply *reply)
     hf_reply_ok(reply);
 }
 
-/* Many connections can have a watch in flight before the first search of the history is counted. */
-static struct hf_notify_subscription *open_watch(struct hf_net_conn *c, const struct hf_args *words,
-                                                 struct hf_dispatch_req *req)
-{
-    if (!hf_login_is_far_over_time(&c->login) || hf_reply_first_tag(hf_buf_slice(&req->reply.buf)) == HF_REPLY_ERROR)
-        return hf_notify_watch_open(&c->notify, words, &req->reply);
-    req->reply.buf.len = 0;
-    req->outcome = HF_OUTCOME_OVERLOADED;
-    hf_reply_error(&req->reply, "OVERLOADED the tenant starts too many watches at once; retry");
-    return NULL;
-}
-
-static void begin_watch(struct hf_net_conn *c, struct hf_notify_subscription *watch)
-{
-    struct hf_env *env = c->net->env;
-    uint64_t started_ns = env->boot_ns(env);
-
-    hf_notify_watch_begin(watch);
-    hf_login_count_time(&c->login, env->boot_ns(env) - started_ns);
-}
-
-static bool is_watch(const struct hf_dispatch_req *req)
-{
-    return (req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_LISTEN;
-}
-
 /* Dispatch has finished the command, with its reply or an error. The slow log, the audit log and the other observers
  * come first, because the request is freed as soon as its reply passes to the codec. */
 static void take_answer(struct hf_net_request *request)
@@ -322,8 +296,8 @@ static void take_answer(struct hf_net_request *request)
         hf_net_drain_note_sql(c, req);
     if (req->command->flags & HF_CMD_ADMIN)
         await_verifiers(request, &words);
-    if (is_watch(req))
-        watch = open_watch(c, &words, req);
+    if ((req->counts_as ? req->counts_as : req->command)->special == HF_SPECIAL_LISTEN)
+        watch = hf_notify_watch_open(&c->notify, &words, &req->reply);
     /* A larger answer counts at once, smaller ones bring the expectation down bit by bit. */
     if (req->reply.buf.len >= c->answer_bytes)
         c->answer_bytes = req->reply.buf.len;
@@ -347,19 +321,18 @@ static void take_answer(struct hf_net_request *request)
     c->held_bytes += held_bytes_of(request);
     hf_net_requests_encode(c, false);
     if (watch)
-        begin_watch(c, watch);
+        hf_notify_watch_begin(watch);
     check_limit(c);
     hf_net_conn_mark(c);
 }
 
-/* A reply is parked while deliveries that precede it are queued (R46). So is that to HF.WATCH, which may search the
- * history, and therefore needs a stint. */
+/* A reply is parked while deliveries that precede it are queued (R46). */
 static void on_answer(struct hf_dispatch_req *req)
 {
     struct hf_net_request *request = HF_CONTAINER_OF(req, struct hf_net_request, req);
     struct hf_net_conn *c = request->conn;
 
-    if (!(hf_net_is_notified(c) && hf_notify_wait_for_deliveries(&c->notify)) && c->parked == NULL && !is_watch(req)) {
+    if (!(hf_net_is_notified(c) && hf_notify_wait_for_deliveries(&c->notify)) && c->parked == NULL) {
         take_answer(request);
         return;
     }
@@ -376,12 +349,10 @@ void hf_net_requests_resume(struct hf_net_conn *c, struct hf_stint *stint)
     struct hf_net_request *request;
 
     while ((request = c->parked) != NULL && c->notify.behind.list == NULL) {
-        bool is_slow = is_watch(&request->req);
-
         c->parked = request->next_parked;
         c->held_bytes -= request->req.reply.buf.len;
         take_answer(request);
-        if (hf_stint_count(stint, c->net->env, is_slow ? HF_STINT_ITEMS_UNTIMED : 1) && c->parked != NULL) {
+        if (hf_stint_count(stint, c->net->env, 4) && c->parked != NULL) {
             hf_net_conn_postpone(c);
             return;
         }

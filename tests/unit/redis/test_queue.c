@@ -31,6 +31,7 @@ static void open_scene(struct scene *s, const char *command)
 {
     s->f = fake_new();
     s->f->status.leader_id = 1;
+    s->f->config.backlog_bytes = 8u << 20;
     fake_open(s->f);
     for (int i = 0; i < CROWD; i++)
         s->last = s->crowd[i] = connect(s->f, command);
@@ -112,6 +113,27 @@ START_TEST(test_overdue_invalidations_empty_the_caches)
 }
 END_TEST
 
+#define WATCHED(index) ">4\r\n$8\r\nhf.watch\r\n$1\r\na\r\n:" index "\r\n*1\r\n*2\r\n$1\r\na\r\n$6\r\nstring\r\n"
+
+START_TEST(test_the_history_is_searched_in_stints)
+{
+    static struct scene s;
+
+    open_scene(&s, "PING\r\n");
+    fake_feed(s.f, 5, "a");
+    for (int i = 0; i < 190; i++)
+        fake_feed(s.f, 6 + i, s.text);
+    fake_feed(s.f, 200, "a");
+    fake_send(s.last, "HF.WATCH a FROM 4\r\n");
+    fake_answer(s.f, fake_pending(s.f) - 1);
+    ck_assert(hf_notify_is_behind(s.f->net->notify));
+    fake_feed(s.f, 201, "a");
+    fake_turn(s.f);
+    fake_expect(s.last, ":4\r\n" WATCHED("5") WATCHED("200") WATCHED("201"));
+    fake_free(s.f);
+}
+END_TEST
+
 START_TEST(test_a_writer_waits_for_the_queue)
 {
     static struct scene s;
@@ -180,6 +202,7 @@ void test_queue_add(TCase *t)
     tcase_add_test(t, test_a_command_does_not_pass_a_queued_message);
     tcase_add_test(t, test_a_reply_does_not_pass_a_queued_invalidation);
     tcase_add_test(t, test_overdue_invalidations_empty_the_caches);
+    tcase_add_test(t, test_the_history_is_searched_in_stints);
     tcase_add_test(t, test_a_writer_waits_for_the_queue);
     tcase_add_test(t, test_a_full_queue_closes_its_listeners);
     tcase_add_test(t, test_the_subscriptions_of_closed_clients_end_in_stints);
