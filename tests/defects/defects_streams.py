@@ -4,7 +4,7 @@ from defects import defect
 GROUP = "src/machine/stream/group.c"
 READ = "src/machine/stream/read.c"
 PENDING = "src/machine/stream/pending.c"
-LISTEN = "src/front/notify/subscribe.c"
+LISTEN = "src/front/notify/queue.c"
 WATCH = "src/front/notify/watch.c"
 
 # ---- consumer groups -----------------------------------------------------------------------------------------
@@ -48,9 +48,9 @@ defect("message-told-by-one-node", "I2", "a message is told by the node that has
        jepsen="--workload news --faults kill,pause")
 
 defect("last-listener-is-forgotten", "I2", "of several who listen to a channel the last one gets nothing",
-       (LISTEN, "            hf_notify_push(s->conn, hf_buf_slice(&message->buf));\n",
+       (LISTEN, "            hf_notify_push(s->conn, hf_buf_slice(&q->push.buf));\n",
         "            if (!$last-listener-is-forgotten || s->in_topic.next || !s->in_topic.prev)\n"
-        "                hf_notify_push(s->conn, hf_buf_slice(&message->buf));\n"),
+        "                hf_notify_push(s->conn, hf_buf_slice(&q->push.buf));\n"),
        case="test_net test_messages_go_to_all_who_listen_in_their_order",
        jepsen="--workload news --faults kill,pause")
 

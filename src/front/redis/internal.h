@@ -131,6 +131,7 @@ struct hf_net_conn {
     struct hf_net_block *out;           /* to be sent to the codec in this turn; may be NULL or empty */
     struct hf_resp_limits codec_limits; /* as last sent to the codec */
     struct hf_net_request *head, *tail;
+    struct hf_net_request *last_push;            /* NULL, or a request up to which all are done */
     struct hf_net_request *parked, *last_parked; /* they count as in flight */
     uint32_t in_flight;                          /* requests submitted to the route and not yet answered */
     size_t in_flight_bytes;                      /* their blocks */

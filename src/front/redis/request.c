@@ -165,6 +165,8 @@ void hf_net_requests_encode(struct hf_net_conn *c, bool is_all)
         c->head = request->next;
         if (c->head == NULL)
             c->tail = NULL;
+        if (c->last_push == request)
+            c->last_push = NULL;
         if (request->req.taken != NULL && !c->is_over_limit)
             hf_net_taken_note(request);
         if (request->reading != NULL)
@@ -495,17 +497,14 @@ void hf_net_request_answer(struct hf_net_conn *c, struct hf_reply *reply, enum h
     hf_net_conn_mark(c);
 }
 
-void hf_net_request_push(struct hf_net_conn *c, struct hf_slice flat)
+static void insert_push(struct hf_net_conn *c, struct hf_slice flat)
 {
-    struct hf_net_request *request, *before = c->in_flight == 0 ? c->tail : NULL;
-    uint32_t former;
+    struct hf_net_request *request, *before = c->in_flight == 0 ? c->tail : c->last_push;
 
-    if (c->is_over_limit || c->is_closing || c->client.killed)
-        return;
-    former = hf_payer_use(c->account.holder.payer);
-    for (request = before != NULL ? NULL : c->head; request != NULL && request->is_done; request = request->next)
+    for (request = before != NULL ? before->next : c->head; request != NULL && request->is_done;
+         request = request->next)
         before = request;
-    request = new_request(c->net, 0);
+    request = c->last_push = new_request(c->net, 0);
     request->protocol = c->client.protocol;
     request->is_done = true;
     request->conn = c;
@@ -522,6 +521,24 @@ void hf_net_request_push(struct hf_net_conn *c, struct hf_slice flat)
     c->held_bytes += held_bytes_of(request);
     if (request->share == NULL) /* or all subscribers would have a part at the same time */
         hf_net_requests_encode(c, false);
+}
+
+void hf_net_request_push(struct hf_net_conn *c, struct hf_slice flat)
+{
+    uint32_t former;
+
+    if (c->is_over_limit || c->is_closing || c->client.killed)
+        return;
+    former = hf_payer_use(c->account.holder.payer);
+    if (c->head != NULL || c->session != NULL || flat.len >= HF_NET_SHARED_BYTES_MIN ||
+        hf_net_conn_unread(c) + flat.len > HF_NET_PART_BYTES) {
+        insert_push(c, flat);
+    } else if (flat.len > SPARE_BYTES_MAX || !hf_net_block_join(c->out, flat, c->client.protocol)) {
+        struct hf_net_output record = {.kind = HF_NET_OUTPUT_REPLY, .protocol = c->client.protocol, .until = flat.len};
+
+        hf_buf_put(&record.bytes, flat.ptr, flat.len);
+        hf_net_block_put(&c->out, &record, flat.len);
+    }
     if (hf_net_conn_unsent(c) > HF_NET_UNCOUNTED_BYTES && (c->net->n_dirty > CROWD || c->net->postponed.users.n != 0))
         hf_net_conn_write(c);
     check_limit(c);
@@ -532,7 +549,7 @@ void hf_net_request_push(struct hf_net_conn *c, struct hf_slice flat)
 /* Callers may be using a request that has a command, but never another one. */
 void hf_net_requests_shed(struct hf_net_conn *c)
 {
-    c->tail = NULL;
+    c->tail = c->last_push = NULL;
     for (struct hf_net_request **at = &c->head, *request; (request = *at) != NULL;) {
         if (request->req.command != NULL) {
             c->tail = request;
@@ -554,7 +571,7 @@ void hf_net_requests_drop(struct hf_net_conn *c)
         if (request->is_done || request->is_parked)
             free_request(c->net, request);
     }
-    c->tail = c->parked = NULL;
+    c->tail = c->last_push = c->parked = NULL;
     c->in_flight = 0;
     c->in_flight_bytes = 0;
     c->held_bytes = 0;
