@@ -16,4 +16,4 @@ defect("large-requests-never-wait", "R831", "buffers: a large request does not w
 defect("evicted-subscriber-keeps-messages", "R832", "buffers: an evicted subscriber keeps its messages for the turn",
        (CONN, "    hf_net_requests_shed(c);",
         "    if (!$evicted-subscriber-keeps-messages)\n        hf_net_requests_shed(c);"),
-       case="cluster/buffers test_short_messages_of_one_entry_do_not_exceed_the_pool")
+       case="test_net test_an_evicted_subscriber_loses_its_messages_at_once")

@@ -218,9 +218,11 @@ static uint64_t find_topics(struct hf_notify *nt)
     struct hf_notify_queue *q = &nt->queue;
     struct hf_reader in = hf_reader(hf_slice(q->body.ptr + q->at, q->body.len - q->at));
     bool is_reminder = q->record.kind == HF_RECORD_REMINDER;
-    struct changed c = is_reminder ? (struct changed){0} : read_changed(&in);
+    struct changed c = {0};
     uint64_t items = 1 + nt->topics.table.n;
 
+    if (!is_reminder)
+        c = read_changed(&in);
     if (is_reminder || c.is_all) {
         hf_notify_topics_visit(nt, add_to_any, &(struct collecting){nt, is_reminder ? NULL : &c});
     } else {

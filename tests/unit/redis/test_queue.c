@@ -91,7 +91,8 @@ START_TEST(test_a_reply_does_not_pass_a_queued_invalidation)
     fake_turn(s.f);
     fake_feed(s.f, 5, s.text);
     expect_behind(&s);
-    fake_answer_all(s.f);
+    fake_answer(s.f, fake_pending(s.f) - 1);
+    fake_turn(s.f);
     expect(s.last, INVALIDATE "*1\r\n", s.text, "$3\r\nv:a\r\n");
     fake_free(s.f);
 }
@@ -174,6 +175,22 @@ START_TEST(test_a_full_queue_closes_its_listeners)
 }
 END_TEST
 
+/* The next subscribers of the same stint need the room. */
+START_TEST(test_an_evicted_subscriber_loses_its_messages_at_once)
+{
+    static struct scene s;
+    const struct hf_net_conn *first;
+
+    open_scene(&s, "SUBSCRIBE a\r\n");
+    first = HF_LIST_FIRST(struct hf_net_conn, &s.f->net->conns, in_conns);
+    s.f->all->config.memory_bytes_max = TEXT_BYTES / 2;
+    fake_publish(s.f, 5, "a", s.text);
+    ck_assert(first->account.is_evicted && !first->is_closing);
+    ck_assert_ptr_null(first->head);
+    fake_free(s.f);
+}
+END_TEST
+
 START_TEST(test_the_subscriptions_of_closed_clients_end_in_stints)
 {
     static struct scene s;
@@ -205,5 +222,6 @@ void test_queue_add(TCase *t)
     tcase_add_test(t, test_the_history_is_searched_in_stints);
     tcase_add_test(t, test_a_writer_waits_for_the_queue);
     tcase_add_test(t, test_a_full_queue_closes_its_listeners);
+    tcase_add_test(t, test_an_evicted_subscriber_loses_its_messages_at_once);
     tcase_add_test(t, test_the_subscriptions_of_closed_clients_end_in_stints);
 }
