@@ -55,6 +55,8 @@ struct hf_notify_events {
     /* NULL if the node has no users. */
     const struct hf_rights_user *(*user)(struct hf_notify_conn *c);
     bool (*may_monitor)(struct hf_notify_conn *c);
+    /* Reports whether other threads have yet to write so much that further deliveries would only wait there. */
+    bool (*is_congested)(void);
     /* Deliveries to the tenant of this connection have used the loop thread. */
     void (*count_time)(struct hf_notify_conn *c, uint64_t ns);
 };

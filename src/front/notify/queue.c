@@ -314,7 +314,9 @@ static void on_timer(struct hf_timer *timer)
     struct hf_notify *root = timer->data, *nt;
     struct hf_notify_turns *all = &root->turns;
     struct hf_env *env = root->config.env;
-    struct hf_stint stint = {0};
+    bool is_congested = root->config.front->is_congested();
+    struct hf_stint stint = {.items = is_congested ? HF_STINT_ITEMS - HF_STINT_ITEMS_UNTIMED
+                                                   : 0}; /* caches have a deadline */
 
     all->items = 0;
     all->is_running = true;
@@ -334,7 +336,7 @@ static void on_timer(struct hf_timer *timer)
     }
     all->is_running = false;
     if (hf_fair_first(&all->behind) != NULL)
-        env->timer_start(env, timer, 0);
+        env->timer_start(env, timer, is_congested);
 }
 
 /* ---- life ---------------------------------------------------------------------------------------- */

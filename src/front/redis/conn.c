@@ -738,6 +738,8 @@ void hf_net_conn_write(struct hf_net_conn *c)
         return;
     if (b->message.bytes != 0 && c->net->task_ms > c->active_ms)
         c->active_ms = c->net->task_ms;
+    if (hf_net_is_notified(c))
+        hf_net_block_count_load(b);
     c->out = NULL;
     hf_codec_send(c->stream, &b->message);
 }

@@ -15,6 +15,10 @@
 #define TICK_MS 1000
 /* About the work of a write (base/stint.h). */
 #define ATTEND_ITEMS 32u
+/* The I/O threads work in the order of arrival. While they have this much to write to listeners, those get only about
+ * LOADED_BYTES in a millisecond. At twice as much, deliveries slow down too. */
+#define LOAD_BYTES   (512u << 10)
+#define LOADED_BYTES (64u << 10)
 
 /* ---- what LOCAL commands may ask ----------------------------------------------------------------- */
 
@@ -299,6 +303,11 @@ static bool notify_may_monitor(struct hf_notify_conn *c)
            (!m->net->have_rights_changed || hf_net_monitor_is_allowed(m));
 }
 
+static bool notify_is_congested(void)
+{
+    return hf_net_wire_load() > 2 * LOAD_BYTES;
+}
+
 /* The debt is capped, so that a tenant does not wait much longer than its deliveries take. */
 static void notify_count_time(struct hf_notify_conn *c, uint64_t ns)
 {
@@ -308,9 +317,9 @@ static void notify_count_time(struct hf_notify_conn *c, uint64_t ns)
         hf_login_count_time(l, ns);
 }
 
-static const struct hf_notify_events notify_events = {notify_push,         notify_wake, notify_has_requests_in_flight,
-                                                      notify_wants_leader, notify_user, notify_may_monitor,
-                                                      notify_count_time};
+static const struct hf_notify_events notify_events = {
+    notify_push, notify_wake,        notify_has_requests_in_flight, notify_wants_leader,
+    notify_user, notify_may_monitor, notify_is_congested,           notify_count_time};
 
 bool hf_net_lacks_replicas(const struct hf_net *net)
 {
@@ -369,6 +378,14 @@ void hf_net_stream_gone(struct hf_net *net)
         net->env->post(net->env, &net->task);
 }
 
+/* Returns the work that a listener would add to the I/O threads, or 0 unless they are loaded. */
+static size_t excess_of(const struct hf_net_conn *c)
+{
+    if (!hf_net_is_notified(c) || c->is_gone || hf_net_wire_load() <= LOAD_BYTES)
+        return 0;
+    return HF_NET_UNCOUNTED_BYTES + c->held_bytes + hf_net_conn_unsent(c);
+}
+
 static void attend(struct hf_net_conn *c, struct hf_stint *stint)
 {
     uint32_t former = hf_payer_use(c->account.holder.payer);
@@ -388,7 +405,7 @@ static void on_task(struct hf_task *task)
     for (uint32_t n = net->n_dirty; n != 0 && !hf_list_is_empty(&net->dirty); n--) {
         struct hf_net_conn *c = HF_LIST_FIRST(struct hf_net_conn, &net->dirty, in_dirty);
 
-        if (stint.is_over)
+        if (stint.is_over || excess_of(c) > 2 * HF_NET_UNCOUNTED_BYTES)
             hf_net_conn_postpone(c);
         else
             attend(c, &stint);
@@ -404,17 +421,19 @@ static void on_next_turn(struct hf_timer *timer)
 {
     struct hf_net *net = timer->data;
     struct hf_stint stint = {0};
+    size_t excess = 0;
     struct hf_net_conn *c;
 
     net->evicted_bytes = net->local_ns = 0;
     net->task_ms = net->env->boot_ms(net->env);
-    while (!stint.is_over && net->local_ns < HF_STINT_NS &&
+    while (!stint.is_over && excess < LOADED_BYTES && net->local_ns < HF_STINT_NS &&
            (c = HF_FAIR_ITEM(struct hf_net_conn, hf_fair_first(&net->postponed), in_postponed)) != NULL) {
+        excess += excess_of(c);
         hf_fair_end_turn(&net->postponed, c->owner);
         attend(c, &stint);
     }
     if (hf_fair_first(&net->postponed) != NULL)
-        net->env->timer_start(net->env, timer, 0);
+        net->env->timer_start(net->env, timer, excess >= LOADED_BYTES);
     net->env->post(net->env, &net->task);
 }
 

@@ -71,6 +71,22 @@ static struct hf_net_output *next_output(struct hf_net_block *b)
     return record;
 }
 
+/* A write takes about as long as encoding this much. */
+#define WRITE_BYTES 2048u
+
+static _Atomic size_t load;
+
+void hf_net_block_count_load(struct hf_net_block *b)
+{
+    b->load = WRITE_BYTES + b->message.bytes;
+    atomic_fetch_add_explicit(&load, b->load, memory_order_relaxed);
+}
+
+size_t hf_net_wire_load(void)
+{
+    return atomic_load_explicit(&load, memory_order_relaxed);
+}
+
 void hf_net_block_free(struct hf_net_block *b)
 {
     struct hf_net_output *record;
@@ -80,6 +96,8 @@ void hf_net_block_free(struct hf_net_block *b)
     while (b->is_output && (record = next_output(b)) != NULL)
         if (record->kind == HF_NET_OUTPUT_REPLY || record->kind == HF_NET_OUTPUT_RAW)
             hf_buf_free(&record->bytes);
+    if (b->load != 0)
+        atomic_fetch_sub_explicit(&load, b->load, memory_order_relaxed);
     hf_free(b->large.data);
     hf_free(b);
 }

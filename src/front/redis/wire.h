@@ -62,6 +62,7 @@ struct hf_net_block {
     struct hf_message message;
     size_t at, len, cap; /* of the records; those before `at` are consumed */
     bool is_output;
+    size_t load; /* its part of hf_net_wire_load */
     /* input only */
     bool is_paused;               /* the codec waits for HF_NET_OUTPUT_CONTINUE after these records */
     bool is_skipping, skips_line; /* the state of the parser after these records */
@@ -79,6 +80,10 @@ struct hf_stream *hf_net_wire_attach(struct hf_stream *s, const struct hf_resp_l
                                      const struct hf_stream_events *events, void *data);
 /* Frees a block and what its records own. Accepts NULL. */
 void hf_net_block_free(struct hf_net_block *b);
+/* Counts a block of output as load until it is freed. The total is that of the process, like its I/O threads. */
+void hf_net_block_count_load(struct hf_net_block *b);
+/* Returns the work, in bytes, that the I/O threads have yet to do for those blocks. */
+size_t hf_net_wire_load(void);
 /* Converts a consumed block of input to an empty block of output. */
 void hf_net_block_reuse(struct hf_net_block *b);
 /* Appends a record to *b, which may be NULL and may move. `bytes` is an estimate of its output. */

@@ -45,7 +45,9 @@ static void expect(struct fake_client *c, const char *before, const char *text, 
 
     hf_buf_printf(&all, "%s$%zu\r\n%s\r\n%s", before, strlen(text), text, after);
     hf_buf_put_u8(&all, 0);
-    fake_expect(c, (const char *)all.data);
+    hf_buf_put_u8(&c->received, 0);
+    ck_assert(hf_slice_eq(hf_buf_slice(&c->received), hf_buf_slice(&all))); /* too long for a message of Check */
+    c->received.len = 0;
     hf_buf_free(&all);
 }
 
@@ -135,6 +137,25 @@ START_TEST(test_the_history_is_searched_in_stints)
 }
 END_TEST
 
+START_TEST(test_deliveries_slow_down_while_the_io_threads_are_loaded)
+{
+    static struct scene s;
+    struct hf_net_block *unwritten = NULL;
+
+    open_scene(&s, "SUBSCRIBE a\r\n");
+    hf_net_block_put(&unwritten, &(struct hf_net_output){.kind = HF_NET_OUTPUT_PART}, 2u << 20);
+    hf_net_block_count_load(unwritten);
+    fake_publish(s.f, 5, "a", s.text);
+    fake_advance(s.f, 10);
+    fake_expect(s.last, "");
+    hf_net_block_free(unwritten);
+    fake_advance(s.f, 1);
+    expect(s.last, MESSAGE, s.text, "");
+    ck_assert_uint_eq(hf_net_wire_load(), 0);
+    fake_free(s.f);
+}
+END_TEST
+
 START_TEST(test_a_writer_waits_for_the_queue)
 {
     static struct scene s;
@@ -220,6 +241,7 @@ void test_queue_add(TCase *t)
     tcase_add_test(t, test_a_reply_does_not_pass_a_queued_invalidation);
     tcase_add_test(t, test_overdue_invalidations_empty_the_caches);
     tcase_add_test(t, test_the_history_is_searched_in_stints);
+    tcase_add_test(t, test_deliveries_slow_down_while_the_io_threads_are_loaded);
     tcase_add_test(t, test_a_writer_waits_for_the_queue);
     tcase_add_test(t, test_a_full_queue_closes_its_listeners);
     tcase_add_test(t, test_an_evicted_subscriber_loses_its_messages_at_once);
