@@ -245,6 +245,24 @@ def test_r870_patterns_that_stall_the_loop_lose_their_subscribers():
         assert neighbour.read()[3] == b"set"
 
 
+def test_r870_a_crowd_on_another_node_gets_all_messages_before_its_replies():
+    with Cluster(2) as c:
+        publisher = tenant(c.node(1), "a")
+        c.settle()
+        crowd = [login(c.node(2), "a") for _ in range(300)]
+        for conn in crowd:
+            conn.send("SUBSCRIBE", "0", "1")
+        for conn in crowd:
+            assert [conn.read()[2], conn.read()[2]] == [1, 2]
+        reader = login(c.node(2), "a")
+        assert pipeline(publisher, *[("PUBLISH", i // 3 % 2, i) for i in range(2000)]) == [len(crowd)] * 2000
+        reader.call("GET", "k")  # the node has applied them now
+        for conn in crowd[-1], crowd[0]:
+            conn.send("UNSUBSCRIBE", "0")
+            assert [int(conn.read()[2]) for _ in range(2000)] == list(range(2000))
+            assert conn.read()[0] == b"unsubscribe"
+
+
 def test_r870_the_commands_of_the_node_are_bounded():
     with Cluster(1) as c:
         conn = tenant(c.node(1), "a")
