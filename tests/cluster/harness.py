@@ -91,6 +91,14 @@ def check_sanitizer_reports():
         raise AssertionError(summaries[0])
 
 
+def name_callbacks(text):
+    """Replaces the addresses that base/loopwork.c logs with the names of the functions and their files."""
+    for address in set(re.findall(r"callback=(0x\w+)", text)) if shutil.which("addr2line") else ():
+        name = subprocess.run(["addr2line", "-fpe", HOLDFASTD, address], capture_output=True, text=True).stdout
+        text = re.sub(rf"(?<=callback=){address}\b", re.sub(r" at .*src/", " at src/", name.strip()), text)
+    return text
+
+
 class Conn:
     """A blocking RESP2/RESP3 connection."""
 
@@ -503,7 +511,7 @@ class Cluster:
             for node in everyone:
                 if os.path.exists(node.log):
                     print(f"--- log of node {node.number}, last lines", file=sys.stderr)
-                    print("\n".join(node.log_text().splitlines()[-25:]), file=sys.stderr)
+                    print(name_callbacks("\n".join(node.log_text().splitlines()[-25:])), file=sys.stderr)
         elif self.owns_dir:
             shutil.rmtree(self.dir, ignore_errors=True)
         if kind is None and problems:
@@ -541,7 +549,7 @@ class Cluster:
             for path in glob.glob(glob.escape(node.log) + "*"):
                 with open(path, encoding="utf-8", errors="replace") as f:
                     found += [f"node {node.number}: {line.rstrip()}" for line in f if any(s in line for s in signs)]
-        return found
+        return [name_callbacks(line) for line in found]
 
     def with_cluster_ports(self, without=()):
         """Before the start: all nodes but those with these numbers serve clients of Redis Cluster as well."""

@@ -16,6 +16,7 @@ int hf_slice_cmp(struct hf_slice a, struct hf_slice b)
     size_t n = a.len < b.len ? a.len : b.len;
     int rc = n ? memcmp(a.ptr, b.ptr, n) : 0;
 
+    hf_loopwork_count(1);
     if (rc != 0)
         return rc < 0 ? -1 : 1;
     if (a.len == b.len)
@@ -73,6 +74,7 @@ void hf_buf_printf(struct hf_buf *b, const char *fmt, ...)
         n = vsnprintf((char *)b->data + b->len, b->cap - b->len, fmt, ap);
         va_end(ap);
     }
+    hf_loopwork_count_bytes((size_t)n);
     b->len += (size_t)n;
 }
 
@@ -82,6 +84,7 @@ void hf_buf_consume(struct hf_buf *b, size_t n)
     if (n == 0)
         return;
     b->len -= n;
+    hf_loopwork_count_bytes(b->len);
     if (b->len != 0)
         memmove(b->data, b->data + n, b->len);
 }

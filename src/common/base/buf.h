@@ -3,6 +3,8 @@
 #ifndef HF_BASE_BUF_H
 #define HF_BASE_BUF_H
 
+#include "base/loopwork.h"
+
 #include <endian.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -28,6 +30,7 @@ static inline struct hf_slice hf_slice_str(const char *s)
 
 static inline bool hf_slice_eq(struct hf_slice a, struct hf_slice b)
 {
+    hf_loopwork_count(1);
     return a.len == b.len && (a.len == 0 || memcmp(a.ptr, b.ptr, a.len) == 0);
 }
 
@@ -112,6 +115,7 @@ static inline uint8_t *hf_buf_append(struct hf_buf *b, size_t n)
 {
     uint8_t *p = hf_buf_reserve(b, n);
 
+    hf_loopwork_count_bytes(n);
     b->len += n;
     return p;
 }
@@ -185,6 +189,7 @@ static inline const uint8_t *hf_reader_take(struct hf_reader *r, size_t n)
 {
     const uint8_t *p = r->p;
 
+    hf_loopwork_count(1);
     if (__builtin_expect(r->failed || (size_t)(r->end - p) < n, 0)) {
         r->failed = true;
         return NULL;

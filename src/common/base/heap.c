@@ -2,6 +2,7 @@
 #include "base/heap.h"
 
 #include "base/assert.h"
+#include "base/loopwork.h"
 #include "base/mem.h"
 
 static uint32_t *position_of(const struct hf_heap_order *order, const void *item)
@@ -11,6 +12,7 @@ static uint32_t *position_of(const struct hf_heap_order *order, const void *item
 
 static void place(struct hf_heap *h, const struct hf_heap_order *order, size_t pos, void *item)
 {
+    hf_loopwork_count(1);
     h->at[pos] = item;
     *position_of(order, item) = (uint32_t)pos;
 }

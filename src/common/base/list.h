@@ -13,6 +13,7 @@
 #define HF_BASE_LIST_H
 
 #include "base/assert.h"
+#include "base/loopwork.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -43,6 +44,7 @@ static inline void hf_list_insert_after(struct hf_list *list, struct hf_list_nod
 {
     struct hf_list_node *next = prev != NULL ? prev->next : list->first;
 
+    hf_loopwork_count(1);
     node->prev = prev;
     node->next = next;
     *(prev != NULL ? &prev->next : &list->first) = node;
@@ -64,6 +66,7 @@ static inline void hf_list_remove(struct hf_list *list, struct hf_list_node *nod
 {
     struct hf_list_node *prev = node->prev, *next = node->next;
 
+    hf_loopwork_count(1);
     HF_ASSERT((prev != NULL ? prev->next : list->first) == node);
     HF_ASSERT((next != NULL ? next->prev : list->last) == node);
     *(prev != NULL ? &prev->next : &list->first) = next;
@@ -86,6 +89,7 @@ static inline struct hf_list_node *hf_list_pop(struct hf_list *list)
 
 static inline void *hf_list_item(struct hf_list_node *node, size_t offset)
 {
+    hf_loopwork_count(1);
     return node != NULL ? (char *)node - offset : NULL;
 }
 

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 
 #include "base/invariant.h"
+#include "base/loopwork.h"
 #include "base/payer.h"
 
 #include <malloc.h>
@@ -112,6 +113,7 @@ static inline void *enter(uint8_t *block, uint32_t payer)
     size_t usable = malloc_usable_size(block);
     uint32_t trailer = payer ^ TRAILER_MASK;
 
+    hf_loopwork_count(1);
     memcpy(block + usable - TRAILER_BYTES, &trailer, TRAILER_BYTES);
     ASAN_POISON_MEMORY_REGION(block + usable - TRAILER_BYTES, TRAILER_BYTES);
     charge(payer, (int64_t)usable + CHUNK_BYTES);
@@ -124,6 +126,7 @@ static inline uint32_t leave(uint8_t *block)
     size_t usable = malloc_usable_size(block);
     uint32_t payer;
 
+    hf_loopwork_count(1);
     ASAN_UNPOISON_MEMORY_REGION(block + usable - TRAILER_BYTES, TRAILER_BYTES);
     memcpy(&payer, block + usable - TRAILER_BYTES, TRAILER_BYTES);
     payer ^= TRAILER_MASK;
@@ -206,6 +209,7 @@ void *hf_memdup(const void *ptr, size_t size)
 {
     void *copy = hf_malloc(size);
 
+    hf_loopwork_count_bytes(size);
     if (size != 0)
         memcpy(copy, ptr, size);
     return copy;

@@ -3,12 +3,14 @@
 #include "base/table.h"
 
 #include "base/assert.h"
+#include "base/loopwork.h"
 #include "base/mem.h"
 
 static size_t bucket_of(const struct hf_table *t, uint64_t hash)
 {
     size_t i = (size_t)hash & (t->cap - 1);
 
+    hf_loopwork_count(1);
     return i < t->n_buckets ? i : i - t->cap / 2;
 }
 
@@ -26,6 +28,7 @@ void *hf_table_find(const struct hf_table *t, uint64_t hash)
 
 void *hf_table_find_next(const struct hf_table_link *link)
 {
+    hf_loopwork_count(1);
     return first_with(link->next, link->hash);
 }
 
@@ -75,9 +78,11 @@ void hf_table_remove(struct hf_table *t, struct hf_table_link *link)
 
 static struct hf_table_link *first_from(const struct hf_table *t, size_t bucket)
 {
-    for (; bucket < t->n_buckets; bucket++)
+    for (; bucket < t->n_buckets; bucket++) {
+        hf_loopwork_count(1);
         if (t->buckets[bucket])
             return t->buckets[bucket];
+    }
     return NULL;
 }
 
@@ -88,6 +93,7 @@ void *hf_table_first(const struct hf_table *t)
 
 void *hf_table_next(const struct hf_table *t, const struct hf_table_link *link)
 {
+    hf_loopwork_count(1);
     return link->next ? link->next : first_from(t, bucket_of(t, link->hash) + 1);
 }
 

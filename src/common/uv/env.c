@@ -114,6 +114,7 @@ static void run_timers(struct uv_env *e, struct hf_timer_heap *heap)
      * sort behind all older ones, so the first of them ends the walk. */
     while ((t = hf_timer_heap_first(heap)) != NULL && t->due_ms <= now && t->seq < end_seq) {
         hf_timer_heap_remove(heap, t);
+        hf_loopwork_enter(t->cb);
         t->cb(t);
         if (hf_stint_count(&stint, &e->env, TIMER_ITEMS))
             break;
@@ -189,6 +190,7 @@ static void run_task_round(struct uv_env *e)
         struct hf_task *task = e->task_first;
 
         env_unpost(&e->env, task);
+        hf_loopwork_enter(task->cb);
         task->cb(task);
     }
 }
@@ -275,6 +277,7 @@ static void run_calls(struct uv_call *call)
     while (call != NULL) {
         struct uv_call *next = call->next;
 
+        hf_loopwork_enter(call->fn);
         call->fn(call->arg);
         hf_free(call);
         call = next;
@@ -315,6 +318,7 @@ static void on_prepare(uv_prepare_t *handle)
 
     run_deferred(e, true);
     hf_uv_streams_begin_turn(e);
+    hf_loopwork_end_turn();
     arm_timer(e);
     pthread_mutex_lock(&e->lock);
     asleep = e->asleep;
@@ -343,6 +347,7 @@ static void on_signal(uv_signal_t *handle, int signum)
 {
     struct uv_signal_watch *w = handle->data;
 
+    hf_loopwork_enter(w->cb);
     w->cb(w->data, signum);
 }
 

@@ -88,6 +88,7 @@ void hf_uv_run_events(struct uv_env *e)
     for (size_t at = 0; at < e->events.len; at += event.copied) {
         memcpy(&event, e->events.data + at, sizeof event);
         at += sizeof event;
+        hf_loopwork_enter(event.run);
         event.run(event.target, event.copied != 0 ? e->events.data + at : event.ptr, event.n);
     }
     clear(&e->events);

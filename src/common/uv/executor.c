@@ -430,8 +430,10 @@ void hf_uv_executor_run_done(struct uv_env *e)
 {
     struct hf_job *job;
 
-    while ((job = next_taken(e)) != NULL)
+    while ((job = next_taken(e)) != NULL) {
+        hf_loopwork_enter(job->done);
         job->done(job);
+    }
 }
 
 void hf_uv_executor_init(struct uv_env *e)

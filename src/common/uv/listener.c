@@ -134,6 +134,7 @@ static bool accept_one(struct hf_listener *l)
     }
     if (fd >= 0) {
         st = hf_uv_stream_adopt(l->e, fd);
+        hf_loopwork_enter(l->to.events->on_accept);
         l->to.events->on_accept(l->to.data, hf_uv_stream_public(st));
         hf_uv_stream_start(st);
         return true;

@@ -108,6 +108,7 @@ static void on_tcp_closed(uv_handle_t *handle)
         return;
     }
     HF_ASSERT(st->state == STREAM_CLOSING);
+    hf_loopwork_enter(st->pub.events->on_close);
     st->pub.events->on_close(&st->pub, st->rc);
     hf_buf_free(&st->out);
     hf_buf_free(&st->sending);
@@ -242,6 +243,7 @@ static void on_read(uv_stream_t *handle, ssize_t n, const uv_buf_t *buf)
     struct stream *st = handle->data;
 
     if (n > 0) {
+        hf_loopwork_enter(st->pub.events->on_data);
         st->pub.events->on_data(&st->pub, (const uint8_t *)buf->base, (size_t)n);
         if (st->is_paced)
             (void)hf_stint_count(&st->e->input, &st->e->env, (size_t)n / ITEM_BYTES);
@@ -252,6 +254,7 @@ static void on_read(uv_stream_t *handle, ssize_t n, const uv_buf_t *buf)
         st->has_ended = true;
         st->is_reading = false;
         uv_read_stop((uv_stream_t *)&st->tcp);
+        hf_loopwork_enter(st->pub.events->on_end);
         st->pub.events->on_end(&st->pub);
     } else if (n < 0) {
         begin_close(st, n == UV_EOF ? 0 : hf_uv_err_to_hf((int)n));
@@ -337,6 +340,7 @@ static void send_out(struct stream *st)
     st->out = empty;
     buf.base = (char *)st->sending.data;
     buf.len = st->sending.len; /* uv_buf_init would count in 32 bits */
+    hf_loopwork_count(HF_LOOPWORK_SYSCALL_ITEMS);
     rc = uv_write(&st->write, (uv_stream_t *)&st->tcp, &buf, 1, on_written);
     if (rc != 0) {
         st->unconfirmed += st->sending.len;
@@ -355,6 +359,7 @@ static void on_written(uv_write_t *req, int status)
 {
     struct stream *st = HF_CONTAINER_OF(req, struct stream, write);
 
+    hf_loopwork_enter(on_written);
     if (status != 0 && st->state != STREAM_CLOSING)
         st->unconfirmed += st->sending.len;
     st->sending.len = 0;
@@ -389,6 +394,7 @@ static int stream_write(struct hf_stream *s, const uint8_t *bytes, size_t n)
         uv_buf_t buf = uv_buf_init((char *)(uintptr_t)bytes, n > INT32_MAX ? INT32_MAX : (unsigned)n);
         int rc = uv_try_write((uv_stream_t *)&st->tcp, &buf, 1);
 
+        hf_loopwork_count(HF_LOOPWORK_SYSCALL_ITEMS + (rc > 0 ? (unsigned)rc / HF_LOOPWORK_ITEM_BYTES : 0));
         if (rc < 0 && rc != UV_EAGAIN) {
             st->unconfirmed += n;
             begin_close(st, hf_uv_err_to_hf(rc)); /* reported by on_close */
@@ -448,6 +454,7 @@ static void on_connected(uv_connect_t *req, int status)
 {
     struct stream *st = HF_CONTAINER_OF(req, struct stream, connect);
 
+    hf_loopwork_enter(on_connected);
     if (st->state != STREAM_CONNECTING)
         return; /* canceled by closing the handle */
     if (status == 0)

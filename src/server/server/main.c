@@ -5,6 +5,7 @@
 #include "base/diskwait.h"
 #include "base/fs_guard.h"
 #include "base/log.h"
+#include "base/loopwork.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "cipher/cipher.h"
@@ -128,7 +129,9 @@ static int run(struct hf_server *s)
     code = hf_server_start(s);
     if (code == 0) {
         hf_diskwait_forbid(true);
+        hf_loopwork_watch(true);
         hf_uv_env_run(s->env);
+        hf_loopwork_watch(false);
         hf_diskwait_forbid(false);
     }
     hf_server_close(s);
