@@ -734,7 +734,7 @@ void hf_net_conn_write(struct hf_net_conn *c)
 {
     struct hf_net_block *b = c->out;
 
-    if (b == NULL || b->len == 0)
+    if ((c->must_check_channels && !hf_net_login_check_channels(c)) || b == NULL || b->len == 0)
         return;
     if (b->message.bytes != 0 && c->net->task_ms > c->active_ms)
         c->active_ms = c->net->task_ms;

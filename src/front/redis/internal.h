@@ -158,6 +158,7 @@ struct hf_net_conn {
     bool is_urgent;               /* see hf_net_session_set_urgent */
     bool is_redirected, is_held;  /* see drain.c */
     bool has_sql_writer;          /* its last SQL.RUN has left a write transaction open */
+    bool must_check_channels;     /* see hf_net_login_check_channels */
     bool is_taking;               /* the commands of `in` are running */
     bool is_yielding;             /* its next command waits for its turn in net->postponed */
     bool is_closing;
@@ -428,6 +429,9 @@ struct hf_net_request *hf_net_login_info(struct hf_net_conn *c, const struct hf_
 void hf_net_login_put_address(const struct hf_net_conn *c, struct hf_buf *out);
 /* Closes the connections that a change of users no longer allows. */
 void hf_net_login_look(struct hf_net *net);
+/* Subscriptions are checked only before the connection's next output, or else one change of a user would visit those of
+ * all its connections at once. Returns false if the connection must not be written to. */
+bool hf_net_login_check_channels(struct hf_net_conn *c);
 
 /* multi.c */
 /* Reports whether this command must wait for the reply to an earlier WATCH. */

@@ -140,6 +140,14 @@ void hf_net_admit(struct hf_net *net)
     }
 }
 
+static void close_revoked(struct hf_net_conn *c)
+{
+    HF_LOG_INFO("net", "client closed: its user was deleted, or may no longer use its channels or MONITOR",
+                "client=%" PRIu64 " addr=%s", c->client.id, c->client.addr);
+    c->client.killed = true;
+    hf_net_conn_mark(c);
+}
+
 void hf_net_login_look(struct hf_net *net)
 {
     net->have_rights_changed = false;
@@ -148,15 +156,29 @@ void hf_net_login_look(struct hf_net *net)
 
         if (c->login.is_for_operators)
             leave_dead_realm(c);
-        if (!hf_login_has_changed(&c->login) || user->may_all ||
-            (user->acl != NULL && (user->tenant == c->client.tenant || hf_tenants_may_use(user)) &&
-             hf_notify_may_listen(&c->notify, user->acl) && (!c->client.is_monitor || hf_net_monitor_is_allowed(c))))
+        if (!hf_login_has_changed(&c->login) || user->may_all)
             continue;
-        HF_LOG_INFO("net", "client closed: its user was deleted, or may no longer use its channels or MONITOR",
-                    "client=%" PRIu64 " addr=%s", c->client.id, c->client.addr);
-        c->client.killed = true;
-        hf_net_conn_mark(c);
+        if (user->acl == NULL || (user->tenant != c->client.tenant && !hf_tenants_may_use(user)) ||
+            (c->client.is_monitor && !hf_net_monitor_is_allowed(c))) {
+            close_revoked(c);
+        } else if (c->notify.n_subscriptions != 0) {
+            c->must_check_channels = true;
+            hf_net_conn_mark(c);
+        }
     }
+}
+
+bool hf_net_login_check_channels(struct hf_net_conn *c)
+{
+    const struct hf_rights_user *user = c->login.user;
+
+    if (c->client.killed)
+        return false;
+    if (user != NULL && !user->may_all && (user->acl == NULL || !hf_notify_may_listen(&c->notify, user->acl)))
+        close_revoked(c);
+    else
+        c->must_check_channels = false;
+    return !c->client.killed;
 }
 
 static void on_change(void *data)
