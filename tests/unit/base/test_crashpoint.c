@@ -1,9 +1,11 @@
-/* test_crashpoint.c: the two ways in which test builds end a process: the crash point named in the environment (at the
- * right time and nowhere else), and a loop thread that waits for a disk. */
+/* test_crashpoint.c: the ways in which test builds end a process: the crash point named in the environment (at the
+ * right time and nowhere else), and a loop thread that waits for a disk or works without a bound. */
 #include "test_base.h"
 
 #include "base/crashpoint.h"
 #include "base/diskwait.h"
+#include "base/list.h"
+#include "base/loopwork.h"
 
 #include <signal.h>
 #include <stdlib.h>
@@ -101,6 +103,45 @@ START_TEST(the_loop_waits_for_no_disk)
 }
 END_TEST
 
+struct item {
+    struct hf_list_node in_list;
+};
+
+/* The exit code of a process whose callbacks each pass a list of 10,000 items so many times. */
+static int pass_on_loop(int n_callbacks, int n_passes)
+{
+    static struct item items[10000];
+    struct hf_list list = {0};
+    int status;
+    pid_t pid = fork();
+
+    ck_assert_int_ge(pid, 0);
+    if (pid == 0) {
+        close(STDERR_FILENO);
+        for (size_t i = 0; i < sizeof items / sizeof *items; i++)
+            hf_list_append(&list, &items[i].in_list);
+        hf_loopwork_watch(true);
+        for (int i = 0; i < n_callbacks * n_passes; i++) {
+            if (i % n_passes == 0)
+                hf_loopwork_enter(pass_on_loop);
+            HF_LIST_EACH (const struct item, item, &list, in_list)
+                continue;
+        }
+        hf_loopwork_end_turn();
+        _exit(0);
+    }
+    ck_assert_int_eq(waitpid(pid, &status, 0), pid);
+    ck_assert(WIFEXITED(status));
+    return WEXITSTATUS(status);
+}
+
+START_TEST(a_callback_does_bounded_work)
+{
+    ck_assert_int_eq(pass_on_loop(1, 7000), HF_CRASH_POINTS ? 70 : 0);
+    ck_assert_int_eq(pass_on_loop(2, 3500), 0);
+}
+END_TEST
+
 TCase *crashpoint_case(void)
 {
     TCase *tc = tcase_create("crashpoint");
@@ -108,5 +149,6 @@ TCase *crashpoint_case(void)
     tcase_add_test(tc, dies_where_it_is_told);
     tcase_add_test(tc, lives_elsewhere);
     tcase_add_test(tc, the_loop_waits_for_no_disk);
+    tcase_add_test(tc, a_callback_does_bounded_work);
     return tc;
 }
