@@ -2,9 +2,12 @@
  * half is for apply-memory, for work that has already started, and for the gaps of the allocator. */
 #include "base/holders.h"
 
+#include "base/assert.h"
+#include "base/build_options.h"
 #include "base/mem.h"
 #include "base/util.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #define POLL_MS     10u
@@ -14,6 +17,9 @@
 #define LEAST_PARTS 16u
 /* The heap is surveyed again after it has grown by this fraction. */
 #define GROWTH_PARTS 64u
+/* Test builds allow this much memory without a payer, plus the most that the payers have had. */
+#define UNACCOUNTED_BYTES_MAX (UINT64_C(64) << 20)
+#define UNACCOUNTED_SURVEYS   3u
 
 /* ---- the survey --------------------------------------------------------------------------------------- */
 
@@ -44,6 +50,18 @@ static void note_shortage(struct hf_holders *all)
     }
 }
 
+/* The peak counts, and so does only a lasting excess, because the blocks of a closed payer are freed a little later. */
+static void check_accounts(uint64_t heap, uint64_t accounted)
+{
+    static uint64_t peak;
+    static unsigned n_excessive;
+
+    peak = accounted > peak ? accounted : peak;
+    n_excessive = minus(heap, accounted) > UNACCOUNTED_BYTES_MAX + peak ? n_excessive + 1 : 0;
+    if (n_excessive == UNACCOUNTED_SURVEYS)
+        hf_fatal("the heap is far larger than its accounts: heap=%" PRIu64 " accounted=%" PRIu64, heap, accounted);
+}
+
 void hf_holders_survey(struct hf_holders *all)
 {
     if (all == NULL)
@@ -64,6 +82,8 @@ void hf_holders_survey(struct hf_holders *all)
     hf_gauge_set(all->clients, (int64_t)all->held.total);
     hf_gauge_set(all->unaccounted,
                  (int64_t)minus(all->surveyed_bytes, all->held.total + hf_payer_bytes(HF_PAYER_NODE)));
+    if (HF_CRASH_POINTS)
+        check_accounts(all->surveyed_bytes, all->held.total + hf_payer_bytes(HF_PAYER_NODE));
 }
 
 /* ---- ending ------------------------------------------------------------------------------------------- */
