@@ -16,7 +16,7 @@ import threading
 import time
 
 from clusters import MIB, cap
-from crowds import PASSWORD, Client, Http, Redis, Refusal, commands
+from crowds import PASSWORD, Client, Hrana, Page, Redis, Refusal, commands
 from harness import PATIENCE, Cluster, ReplyError, name_callbacks, need_crash_points, run_tests, wait_for
 from holding_requests import CASES, FOR_ADMINISTRATORS, STATELESS
 from replies import checked_pipeline, connect_as
@@ -222,8 +222,11 @@ def problems_of(c, case, sizes):
             if crowd.plan.waits:
                 crowd.hold()
             quiet.wait_round()
-        if issubclass(case.client, Http):
-            drop_user(admin, case)  # sessions and streams outlive their connections until a timeout
+        # Transactions and sessions outlive their HTTP connections until a timeout.
+        if case.client is Hrana:
+            admin.call("CONFIG", "SET", "sql-idle-timeout", 100)
+        if case.client is Page:
+            drop_user(admin, case)
         yield from heap_problems("afterwards", c.nodes, IDLE_BYTES + SPARE_BYTES, MIB)
         quiet.wait_round()
     turns = long_work(c, "longest turn")
