@@ -215,7 +215,8 @@ def blocked(words, trigger, n_connections, n):
 for name, *each in (
         ("blpop", lambda keys: ("BLPOP", *keys, 0), pushes), ("brpop", lambda keys: ("BRPOP", *keys, 0), pushes),
         ("blmpop", lambda keys: ("BLMPOP", 0, len(keys), *keys, "LEFT"), pushes),
-        ("bzpopmin", lambda keys: ("BZPOPMIN", *keys, 0), adds), ("bzpopmax", lambda keys: ("BZPOPMAX", *keys, 0), adds),
+        ("bzpopmin", lambda keys: ("BZPOPMIN", *keys, 0), adds),
+        ("bzpopmax", lambda keys: ("BZPOPMAX", *keys, 0), adds),
         ("bzmpop", lambda keys: ("BZMPOP", 0, len(keys), *keys, "MIN"), adds)):
     case(name)(functools.partial(blocked, *each), name)
 

@@ -278,7 +278,6 @@ ALLOWED_CALLS = {
     ("src/storage/engine/memory.c", "malloc"): "SQLite's allocator, which returns NULL when it fails",
     ("src/storage/engine/memory.c", "realloc"): "likewise",
     ("src/storage/engine/budget.c", "nanosleep"): "an SQL thread waits for memory that another one holds",
-    ("src/storage/engine/budget.c", "clock_gettime"): "limits how often free memory is returned to the system",
     ("src/common/tls/probe.c", "time"): "OpenSSL's BIO_wait takes its deadline in that form",
     ("src/storage/disk/file.c", "clock_gettime"): "measures commits for the statistics; no result depends on it",
     ("src/storage/disk/pace.c", "nanosleep"): "the writer's thread leaves the disk to others for a moment",

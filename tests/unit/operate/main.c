@@ -64,13 +64,6 @@ uint64_t hf_members_change_index(const struct hf_consensus *c)
 }
 
 /* No member has a zone. */
-uint64_t hf_consensus_members_apply_bytes(struct hf_consensus *c, bool *is_complete)
-{
-    (void)c;
-    *is_complete = true;
-    return 0;
-}
-
 bool hf_consensus_put_zones(const struct hf_consensus *c, struct hf_buf *out)
 {
     (void)c;

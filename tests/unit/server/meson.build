@@ -6,5 +6,5 @@ endforeach
 foreach name : ['cores', 'descriptors', 'memory']
   test(name, executable('test_' + name, files('test_' + name + '.c', '../../../src/server/server' / name + '.c',
     '../../../src/server/server/cgroup.c'),
-    dependencies: [config_dep, base_dep, check_dep]), suite: 'unit', env: ['CK_FORK=no'])
+    dependencies: [config_dep, base_dep, jansson_dep, check_dep]), suite: 'unit', env: ['CK_FORK=no'])
 endforeach
