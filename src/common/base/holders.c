@@ -219,7 +219,7 @@ void hf_holder_close(struct hf_holder *h)
 void hf_holders_init(struct hf_holders *all, struct hf_env *env, uint64_t limit_bytes, struct hf_stats *stats)
 {
     *all = (struct hf_holders){.limit_bytes = limit_bytes, .env = env, .poll = {.data = all, .cb = on_poll}};
-    all->heap = hf_stats_gauge(stats, "heap_bytes", NULL, "Memory that the process has allocated");
+    all->heap = hf_stats_gauge(stats, HF_METRIC_HEAP, NULL, HF_METRIC_HEAP_HELP);
     all->clients = hf_stats_gauge(stats, HF_METRIC_HEAP_CLIENTS, NULL, HF_METRIC_HEAP_CLIENTS_HELP);
     all->allowed = hf_stats_gauge(stats, HF_METRIC_HEAP_LIMIT, NULL, HF_METRIC_HEAP_LIMIT_HELP);
     all->unaccounted = hf_stats_gauge(stats, "heap_unaccounted_bytes", NULL,

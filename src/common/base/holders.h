@@ -11,6 +11,8 @@
 #include "base/shares.h"
 #include "base/stats.h"
 
+#define HF_METRIC_HEAP              "heap_bytes"
+#define HF_METRIC_HEAP_HELP         "Memory that the process has allocated"
 #define HF_METRIC_HEAP_CLIENTS      "heap_clients_bytes"
 #define HF_METRIC_HEAP_CLIENTS_HELP "The part of the heap that is kept for clients, including those of other nodes"
 #define HF_METRIC_HEAP_LIMIT        "heap_clients_limit_bytes"

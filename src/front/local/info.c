@@ -185,7 +185,7 @@ static void put_memory(struct info *info)
     put_human(info, "used_memory_peak_human", m.peak);
     put(info, "used_memory_dataset", m.size.bytes);
     put(info, "used_memory_dataset_partial", m.size.is_partial);
-    put(info, "used_memory_heap", hf_mem_bytes());
+    put(info, "used_memory_heap", gauge(info, HF_METRIC_HEAP, HF_METRIC_HEAP_HELP));
     put(info, "used_memory_clients", gauge(info, HF_METRIC_HEAP_CLIENTS, HF_METRIC_HEAP_CLIENTS_HELP));
     put(info, "used_memory_clients_limit", gauge(info, HF_METRIC_HEAP_LIMIT, HF_METRIC_HEAP_LIMIT_HELP));
     put(info, "maxmemory", m.limit.bytes);

@@ -1,4 +1,5 @@
 /* test_output.c: the tool's JSON documents, tables and printable text. */
+#include "base/mem.h"
 #include "tool/json.h"
 #include "tool/table.h"
 #include "tool/tools.h"
@@ -61,6 +62,7 @@ int main(void)
     SRunner *runner = srunner_create(suite);
     int n_failed;
 
+    json_set_alloc_funcs(hf_malloc, hf_free);
     tcase_add_test(tests, json_numbers_are_exact);
     tcase_add_test(tests, json_text_is_whole_and_has_no_controls);
     tcase_add_test(tests, a_table_aligns_printable_cells);
