@@ -18,8 +18,8 @@ defect("newest-answer-counts", "R46", "of two answers that a client keeps, chang
        case="test_net test_the_answer_may_be_ahead_of_the_feed")
 
 defect("transaction-reads-last", "R46", "what EXEC reads is taken for the state behind its entry",
-       (TRACKING, "    if ((req->command->flags & HF_CMD_WRITE) && index != 0)",
-        "    if ((req->command->flags & HF_CMD_WRITE) && index != 0 && !$transaction-reads-last)"),
+       (TRACKING, "    if (((req->command->flags & HF_CMD_WRITE) ||",
+        "    if ((((req->command->flags & HF_CMD_WRITE) && !$transaction-reads-last) ||"),
        case="test_net test_a_transaction_may_have_read_before_a_change_of_its_entry")
 
 defect("copies-outdate-nothing", "R46", "clients hear nothing of the changes that a copy of the state replaces",

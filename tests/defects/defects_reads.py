@@ -170,9 +170,8 @@ defect("reads-overtake-writes", "R2 I7", "reads do not wait for writes of their 
 
 defect("writes-overtake-reads", "R2 I7", "writes do not wait for reads of their connection",
        ("src/shard/dispatch/start.c",
-        "    if (!hf_dispatch_may_start(lane, kind, writer, term))\n        return WAIT_LANE;\n",
-        "    if (!hf_dispatch_may_start(lane, kind, writer, term) && !$writes-overtake-reads)\n"
-        "        return WAIT_LANE;\n"),
+        "    if (!hf_dispatch_may_start(lane, kind, writer, term) ||",
+        "    if ((!hf_dispatch_may_start(lane, kind, writer, term) && !$writes-overtake-reads) ||"),
        case="schedules test_r02_a_read_does_not_see_the_write_behind_it",
        jepsen="--workload register --faults net")
 
@@ -180,14 +179,14 @@ defect("let-through-behind-a-tick", "R4 I7", "reads behind one that waits for lo
        case="schedules test_r04_a_read_does_not_pass_one_that_waits_for_log_time")
 
 defect("answered-before-an-earlier-one", "I7", "a read is answered while an earlier one of its connection waits again",
-       (READ, " is_after_waiting(lane, req);\n}",
-        " (is_after_waiting(lane, req) && !$answered-before-an-earlier-one);\n}"),
+       (READ, " is_after_waiting(req->lane, req);\n}",
+        " (is_after_waiting(req->lane, req) && !$answered-before-an-earlier-one);\n}"),
        case="schedules test_i7_a_read_is_not_answered_before_one_that_begins_again")
 
 defect("answered-behind-a-refused-one", "R3 I7", "a read of another node's client is answered behind one that "
        "was refused",
-       (READ, "    return (lane->is_remote && req->term <= lane->refused_term) ||",
-        "    return (lane->is_remote && req->term <= lane->refused_term && !$answered-behind-a-refused-one) ||"),
+       (READ, " && req->term <= req->lane->refused_term) ||",
+        " && req->term <= req->lane->refused_term && !$answered-behind-a-refused-one) ||"),
        case="schedules test_r03_a_read_is_not_answered_behind_one_that_was_refused")
 
 defect("tick-does-not-hold-the-state", "R4 I7", "a read that the state still has does not wait for the tick of an "

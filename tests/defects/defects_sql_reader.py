@@ -31,7 +31,7 @@ defect("deferred-ignores-overlay", "R170", "a deferred transaction is compared o
 
 defect("query-overtakes-first-write", "R171", "a query is answered before the first write of a released transaction",
        (READ, "    return !lane->d->is_stopped && !lane->d->is_bypassing && !lane->is_closed && "
-        "!is_overtaken(lane, req);",
+        "!hf_dispatch_is_overtaken(req);",
         "    return !lane->d->is_stopped && !lane->d->is_bypassing && !lane->is_closed &&\n"
-        "           (!is_overtaken(lane, req) || (lane->is_remote && $query-overtakes-first-write));"),
+        "           (!hf_dispatch_is_overtaken(req) || (lane->is_remote && $query-overtakes-first-write));"),
        case="schedules test_deferred_the_first_write_keeps_its_place_in_the_connection")

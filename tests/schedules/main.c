@@ -21,7 +21,8 @@ int main(void)
         slot_cases,         topic_command_cases, point_cases,         shard_archive_cases,
         fork_cases,         common_log_cases,    placed_topic_cases,  shard_transaction_cases,
         month_cases,        sql_pages_cases,     silence_cases,       room_cases,
-        revert_cases,       sql_mark_cases,      shard_outcome_cases, lead_cases};
+        revert_cases,       sql_mark_cases,      shard_outcome_cases, lead_cases,
+        inline_cases};
     Suite *suite = suite_create("schedules");
     SRunner *runner;
     int failed;

@@ -5,6 +5,7 @@
 #include <check.h>
 
 TCase *order_cases(void);
+TCase *inline_cases(void);
 TCase *outcome_cases(void);
 TCase *outcome_limit_cases(void);
 TCase *read_cases(void);

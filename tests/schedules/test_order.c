@@ -356,8 +356,9 @@ static void let_a_key_fall_due(struct sim *s, struct node *at, struct node *by, 
     if (at != by) { /* right behind a write that was sent to the leader reads go there too */
         story_hang(s, by, "hf-state", 50);
         story_send(s, 0, "SET y 1", &y);
+        story_run(s, 5); /* or else the read would run in the entry of the write */
         story_send(s, 0, "MGET due x", both);
-        story_run(s, 10);
+        story_run(s, 5);
     }
     story_judge(drop_entries, NULL);
     story_run(s, 40);

@@ -171,7 +171,7 @@ START_TEST(test_a_write_is_not_resent_across_a_hole)
 }
 END_TEST
 
-/* The second read is behind the last write that ran, so it can be repeated. */
+/* The first read cannot run inline. The second is behind the last write that ran, so it can be repeated. */
 START_TEST(test_a_read_is_not_repeated_behind_a_later_write)
 {
     struct sim *s = outcomes_of(9654 + (uint64_t)_i, 2);
@@ -181,7 +181,7 @@ START_TEST(test_a_read_is_not_repeated_behind_a_later_write)
 
     outcomes_drop_replies(f);
     story_send(s, 0, "INCR n", &a[0]);
-    story_send(s, 0, "GET n", &a[1]);
+    story_send(s, 0, "HF.GETV n", &a[1]);
     story_send(s, 0, "INCR n", &a[2]);
     outcomes_send(s, 0, "GET n", &a[3]);
     ck_assert_uint_eq(outcomes_counter(l, "proxy_served_total"), served + 4);
@@ -225,8 +225,9 @@ START_TEST(test_a_write_is_not_resent_behind_an_answered_read)
     s->nodes[0].node->proposer->config.unknown_timeout_ms = 200;
     outcomes_starve(OUTCOMES_FOLLOWERS);
     story_send(s, 0, "INCR n", &write);
-    story_send(s, 0, "GET n", &read);
-    outcomes_expect(s, &read, "1");
+    story_send(s, 0, "HF.GETV n", &read); /* which does not run inline */
+    story_await(s, &read, OUTCOMES_SOON_MS);
+    story_assert_begins(read.text, "1 ");
     ck_assert(!write.is_done);
     outcomes_depose(s, OUTCOMES_KILL, &s->nodes[1]);
     outcomes_expect(s, &write, "NOLEADER");

@@ -9,7 +9,8 @@
  * - Reads: the reply equals the model's at that index, at every read level. The index is as recent as the level
  *   requires: for LINEARIZABLE, what any node had when the read was sent; for SESSION, what the connection has seen,
  *   written or waited for; for BOUNDED, what any node had that long before. No read reflects a later write of its own
- *   connection.
+ *   connection. An inline read may instead equal the model's at a position of that entry, between its connection's
+ *   writes.
  * - Tokens: a lane's token is the highest index of its replies.
  *
  * - Shards: a reply is checked in the shard that served its slot at its index, and there must be one. No log contains a
@@ -50,6 +51,8 @@ struct promise {
 
 struct hf_audit {
     struct promise *promises[BUCKETS];
+    /* Of each pipelined read, at each position of each entry meanwhile: u64 index, u32 position, and the reply. */
+    struct hf_buf views[CLIENTS][PIPELINE_MAX];
     struct hf_plan plan;
 };
 
@@ -69,6 +72,35 @@ int __wrap_RAND_bytes(unsigned char *bytes, int n)
 
 /* ---- entries ------------------------------------------------------------------------------------------ */
 
+static bool is_modeled(const struct sim *s, const struct request *r);
+
+/* The other clients belong to workloads that do not mix reads and writes of keys. */
+static bool has_views(const struct sim *s, const struct client *c)
+{
+    return c->number < CLIENTS && c == &s->clients[c->number];
+}
+
+static void note_views(void *data, struct hf_model *m, uint32_t position)
+{
+    struct sim *s = data;
+
+    for (const struct client *c = s->clients; c < s->clients + CLIENTS; c++) {
+        for (unsigned i = 0; i < c->n_busy && c->n_batch > 1; i++) {
+            const struct request *r = c->busy[i];
+            struct hf_buf *views = &s->audit->views[c - s->clients][r->place];
+            struct hf_reply reply = {0};
+
+            if (r->req.command->flags & HF_CMD_READ && is_modeled(s, r) &&
+                hf_model_read(m, hf_model_index(m), &r->req.args, &reply)) {
+                hf_buf_put_u64(views, hf_model_index(m));
+                hf_buf_put_u32(views, position);
+                hf_buf_put_slice(views, hf_buf_slice(&reply.buf));
+            }
+            hf_reply_free(&reply);
+        }
+    }
+}
+
 static void hear(struct sim *s, struct shard *sh, struct hf_log_entry *e)
 {
     uint64_t newest = hf_model_index(sh->model), now = hf_sim_now_ms(s);
@@ -84,6 +116,7 @@ static void hear(struct sim *s, struct shard *sh, struct hf_log_entry *e)
         hf_sim_complain(s, "entry %" PRIu64 " is given to a state, and no node had %" PRIu64, e->index, newest + 1);
         return;
     }
+    hf_model_on_position(sh->model, note_views, s);
     if (!hf_sim_apply(s, sh, e, &why) && !s->has_no_model)
         hf_sim_complain(s, "entry %" PRIu64 " holds %s", e->index, why);
     if (sh->n_delivered == 0 || sh->delivered[sh->n_delivered - 1].ms != now) {
@@ -214,6 +247,9 @@ void hf_sim_audit_sent(struct sim *s, struct client *c, struct request *r)
     r->place = c->n_batch++;
     HF_ASSERT(r->place < PIPELINE_MAX);
     c->batch[r->place].index = c->batch[r->place].position = 0;
+    c->batch[r->place].first_place = c->batch[r->place].last_place = UINT32_MAX;
+    if (has_views(s, c))
+        s->audit->views[c - s->clients][r->place].len = 0;
     c->batch[r->place].slot = r->slot;
     c->batch[r->place].is_write = is_write;
     /* HF.WAIT promises its token and no more. */
@@ -372,6 +408,25 @@ static enum hf_read_level level_of(const struct request *r)
                                                                                       : r->req.level;
 }
 
+/* Finds the positions of its entry at which the model has the reply of an inline read. */
+static void find_places(const struct sim *s, struct client *c, const struct request *r, struct hf_slice flat)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&s->audit->views[c - s->clients][r->place]));
+
+    if (!is_modeled(s, r) || hf_sim_is_by_suspect(s, r))
+        c->batch[r->place].first_place = 0;
+    while (hf_reader_left(&in) != 0) {
+        uint64_t index = hf_read_u64(&in);
+        uint32_t position = hf_read_u32(&in);
+
+        if (!hf_model_equal(flat, hf_read_slice(&in)) || index != r->req.index)
+            continue;
+        if (c->batch[r->place].first_place > position)
+            c->batch[r->place].first_place = position;
+        c->batch[r->place].last_place = position;
+    }
+}
+
 /* False: the answer is wrong and excused. */
 static bool check_read(struct sim *s, struct request *r, struct hf_slice flat)
 {
@@ -382,6 +437,7 @@ static bool check_read(struct sim *s, struct request *r, struct hf_slice flat)
     if (is_modeled(s, r) && !hf_model_read(r->shard->model, index, &r->req.args, &expected))
         complain_of(s, r, "the model does not know it", 0);
     is_right = is_modeled(s, r) ? hf_model_equal(flat, hf_buf_slice(&expected.buf)) : !hf_sim_is_by_suspect(s, r);
+    is_right |= r->client->batch[r->place].last_place != UINT32_MAX;
     if (!is_right && is_modeled(s, r) && !hf_sim_excuse(s, r)) {
         trace_reply(s, "answered", flat);
         trace_reply(s, "expected", hf_buf_slice(&expected.buf));
@@ -434,9 +490,16 @@ static void check_order(struct sim *s, struct client *c, struct request *r)
 
         if (i == r->place || c->batch[i].index == 0 || (s->was_sharded && c->batch[i].slot != r->slot))
             continue;
-        if (c->batch[second].is_write && !c->batch[first].is_write && before >= after)
+        if (c->batch[second].is_write && !c->batch[first].is_write &&
+            (before > after ||
+             (before == after &&
+              c->batch[first].first_place >= (c->batch[second].position ? c->batch[second].position : UINT32_MAX))))
             complain_of(s, r, "a read shows a later write of its connection, which is at",
                         i < r->place ? index : after);
+        else if (after == before && !c->batch[second].is_write &&
+                 c->batch[second].last_place < c->batch[first].position)
+            complain_of(s, r, "a read misses an earlier write of its connection at position",
+                        c->batch[first].position - 1);
         else if (c->batch[second].is_promising && after < before)
             complain_of(s, r, "not in the order of its connection: another is at", c->batch[i].index);
         else if (after == before && c->batch[second].position != 0 &&
@@ -488,17 +551,20 @@ static bool find_shard(struct sim *s, struct request *r, bool is_write)
     return false;
 }
 
-/* Another shard may run FCALL or SQL as a read, and the client's node does not learn of that. */
+/* Another shard may run a pop, a script or SQL as a read, and the client's node does not learn of that. */
 static bool was_read_elsewhere(struct sim *s, struct request *r, struct hf_slice flat)
 {
     struct hf_reply expected = {0};
     bool is_read;
 
-    if (r->foreign_index == 0 || !r->req.command->seems_to_read || !find_shard(s, r, false))
+    if (r->foreign_index == 0 || !(r->req.command->seems_to_read || r->req.command->flags & HF_CMD_MAY_READ) ||
+        !find_shard(s, r, false))
         return false;
     is_read = !is_modeled(s, r) || (hf_model_read(r->shard->model, r->req.index, &r->req.args, &expected) &&
                                     (hf_model_equal(flat, hf_buf_slice(&expected.buf)) || hf_sim_is_by_suspect(s, r)));
     hf_reply_free(&expected);
+    if (is_read && r->req.command->flags & HF_CMD_MAY_READ) /* or a write without an effect, anywhere in that entry */
+        r->client->batch[r->place].first_place = 0;
     return is_read;
 }
 
@@ -552,6 +618,8 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
     if (is_write && r->slot >= 0 && hf_reply_first_tag(flat) != HF_REPLY_ERROR)
         hf_sim_note_write(s, r);
     c->batch[r->place].index = index;
+    if (r->req.is_inline && !is_write && has_views(s, c))
+        find_places(s, c, r, flat);
     check_order(s, c, r);
     if (r->req.command->special == HF_SPECIAL_WAIT)
         check_wait(s, r, flat);
@@ -790,6 +858,8 @@ void hf_sim_audit_free(struct sim *s)
             next = p->next;
             hf_free(p);
         }
+    for (unsigned i = 0; i < CLIENTS * PIPELINE_MAX; i++)
+        hf_buf_free(&s->audit->views[i / PIPELINE_MAX][i % PIPELINE_MAX]);
     listening = NULL;
     hf_plan_free(&s->audit->plan);
     hf_free(s->audit);

@@ -298,6 +298,12 @@ static void keep_command(struct hf_model *m, struct hf_model_command *c, uint16_
     *at = c;
 }
 
+void hf_model_on_position(struct hf_model *m, void (*cb)(void *data, struct hf_model *m, uint32_t position), void *data)
+{
+    m->on_position = cb;
+    m->position_data = data;
+}
+
 bool hf_model_apply(struct hf_model *m, const struct hf_log_entry *e, const char **why)
 {
     struct hf_entry_reader reader;
@@ -340,6 +346,8 @@ bool hf_model_apply(struct hf_model *m, const struct hf_log_entry *e, const char
     while (hf_entry_next(&reader, &op, &payload)) {
         struct hf_model_command *c = &entry->commands[entry->n];
 
+        if (m->on_position)
+            m->on_position(m->position_data, m, entry->n);
         c->index = e->index;
         c->position = entry->n++;
         m->revision = e->index << 16 | c->position;
@@ -348,6 +356,8 @@ bool hf_model_apply(struct hf_model *m, const struct hf_log_entry *e, const char
         keep_command(m, c, op, payload);
         hf_model_run(m, op, payload, &c->reply);
     }
+    if (m->on_position)
+        m->on_position(m->position_data, m, entry->n);
     *why = m->problem;
     return m->problem == NULL;
 }

@@ -33,6 +33,9 @@ uint64_t hf_model_index(const struct hf_model *m);
 /* Applies an entry, which must follow the newest one; the first may have any index. Returns false and sets *why if the
  * entry contains something that the model does not implement. */
 bool hf_model_apply(struct hf_model *m, const struct hf_log_entry *e, const char **why);
+/* cb is called while an entry is applied, before each command and after the last. It may read at the entry's index. */
+void hf_model_on_position(struct hf_model *m, void (*cb)(void *data, struct hf_model *m, uint32_t position),
+                          void *data);
 /* Makes it the model of a shard other than 0, which follows the common log of `origin` from this position. */
 void hf_model_become_child(struct hf_model *m, struct hf_model *origin, uint32_t shard, uint64_t position);
 /* The model does not implement the map, so it is given this for the next entry. */
@@ -47,7 +50,8 @@ struct hf_model_command *hf_model_commands(struct hf_model *m, const uint64_t su
 void hf_model_visit(struct hf_model *m, uint64_t after, void (*cb)(void *data, const struct hf_model_command *c),
                     void *data);
 
-/* Computes the reply of a READ command on the state at `index`. Returns false if the model does not implement it. */
+/* Computes the reply of a READ command on the state at `index`. Returns false if the model does not implement it.
+ * A write that would change that state gets the error WRITES. */
 bool hf_model_read(struct hf_model *m, uint64_t index, const struct hf_args *args, struct hf_reply *out);
 /* Compares replies, ignoring error texts after their first word and remaining times to live. */
 bool hf_model_equal(struct hf_slice flat, struct hf_slice expected);

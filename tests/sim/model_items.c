@@ -557,6 +557,27 @@ static void read_smembers(const struct items *all, struct hf_reply *out)
         hf_reply_bulk(out, all->at[i].bytes);
 }
 
+static bool read_pop(const struct model_row *r, const struct hf_args *args, struct hf_reply *out)
+{
+    struct hf_slice name = args->at[0];
+    bool is_list = hf_slice_is(name, "LPOP") || hf_slice_is(name, "RPOP"), is_set = hf_slice_is(name, "SPOP");
+    bool is_sorted = hf_slice_is(name, "ZPOPMIN") || hf_slice_is(name, "ZPOPMAX");
+
+    if (!is_list && !is_set && !is_sorted && !hf_slice_is(name, "LMOVE") && !hf_slice_is(name, "RPOPLPUSH"))
+        return false;
+    if (r != NULL)
+        hf_reply_error(out, "WRITES");
+    else if (is_sorted)
+        hf_reply_end(out, hf_reply_begin(out, args->n == 2 ? HF_REPLY_ARRAY : HF_REPLY_PAIRS), 0);
+    else if (is_set && args->n == 3)
+        hf_reply_set(out, 0);
+    else if (is_list && args->n == 3)
+        hf_reply_null_array(out);
+    else
+        hf_reply_null(out);
+    return true;
+}
+
 bool hf_model_read_items(struct hf_model *m, uint64_t index, const struct hf_args *args, struct hf_reply *out)
 {
     static const struct {
@@ -574,7 +595,7 @@ bool hf_model_read_items(struct hf_model *m, uint64_t index, const struct hf_arg
         if (hf_slice_is(args->at[0], commands[i].name))
             type = commands[i].type;
     if (type == HF_TYPE_NONE)
-        return false;
+        return read_pop(r, args, out);
     if (hf_model_is_other_type(r, type, out))
         return true;
     all = load(r);

@@ -118,6 +118,8 @@ struct hf_model {
     struct hf_model *origin;     /* that of shard 0, or NULL in that shard */
     uint64_t position, followed; /* in the common log, and the index of shard 0 that made its last change */
     struct hf_point point;       /* the last restore point; `index` is set only by the common log */
+    void (*on_position)(void *data, struct hf_model *m, uint32_t position);
+    void *position_data;
     /* the running command */
     uint64_t term;
     int64_t now_ms, offset_ms;

@@ -45,8 +45,9 @@ struct run {
     struct hf_model *m;
     const struct hf_slice *keys;
     const char *at, *end;
-    double v;          /* the script's one variable */
-    const char *error; /* what it has raised */
+    uint64_t read_index; /* unless 0, it runs as a read */
+    double v;            /* the script's one variable */
+    const char *error;   /* what it has raised */
 };
 
 /* False: the string is no number. */
@@ -104,6 +105,10 @@ static void step(struct run *r, bool does)
     }
     if (!does)
         return;
+    if (r->read_index != 0 && what != 'l' && what != 'e') {
+        r->error = "WRITES";
+        return;
+    }
     switch (what) {
     case 'a':
         if (!add(r, key, n))
@@ -123,7 +128,7 @@ static void step(struct run *r, bool does)
         r->v = hf_model_remove(r->m, key);
         break;
     case 'l':
-        old = hf_model_row(r->m, key);
+        old = r->read_index != 0 ? hf_model_row_at(r->m, key, r->read_index) : hf_model_row(r->m, key);
         r->v = old ? (double)old->len : 0;
         break;
     case 'e':
@@ -245,9 +250,30 @@ static void call_function(struct hf_model *m, struct hf_reader *in, struct hf_re
     }
 }
 
-/* FCALL that was answered as a read: that is only right where the function reads. */
+static void read_letters(struct hf_model *m, uint64_t index, const struct hf_args *args, struct hf_reply *out)
+{
+    struct hf_slice letters = args->at[args->n - 1];
+    struct run r = {.m = m,
+                    .keys = args->at + 3,
+                    .at = (const char *)letters.ptr,
+                    .end = (const char *)letters.ptr + letters.len,
+                    .read_index = index};
+
+    while (r.at < r.end && !r.error)
+        step(&r, true);
+    if (r.error)
+        hf_reply_error(out, r.error);
+    else
+        hf_reply_int(out, (int64_t)r.v);
+}
+
+/* EVAL or FCALL that was answered as a read: that is only right where the code reads. */
 bool hf_model_read_function(struct hf_model *m, uint64_t index, const struct hf_args *args, struct hf_reply *out)
 {
+    if (hf_slice_is(args->at[0], "EVAL") && args->n == 4 + KEYS_MAX) {
+        read_letters(m, index, args, out);
+        return true;
+    }
     if (!hf_slice_is(args->at[0], "FCALL") || function_at(m, index) != FUNCTION_READS)
         return false;
     return_key(hf_model_row_at(m, args->at[3], index), out);

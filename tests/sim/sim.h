@@ -494,6 +494,8 @@ struct client {
     struct {
         uint64_t index;    /* of the reply; 0 = none */
         uint32_t position; /* 1 + that of a write in its entry; 0 = not known */
+        uint32_t first_place,
+            last_place; /* the positions at which a read has its reply; UINT32_MAX = after the entry */
         int32_t slot;
         bool is_write, is_promising;
     } batch[PIPELINE_MAX];

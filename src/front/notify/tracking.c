@@ -516,8 +516,8 @@ void hf_notify_tracking_remember(struct hf_notify_conn *c, const struct hf_notif
         put_news(nt, hf_slice(NULL, 0), use(t));
         return;
     }
-    if ((req->command->flags & HF_CMD_WRITE) && index != 0)
-        index--; /* EXEC, EVAL: later commands of the same entry may have changed what it has read */
+    if (((req->command->flags & HF_CMD_WRITE) || req->is_inline) && index != 0)
+        index--; /* later commands of the same entry may have changed what it has read */
     if (req->index == 0 && req->level == HF_READ_LINEARIZABLE)
         index = reading->own_index; /* the reply was combined from several parts */
     while (hf_reader_left(&in) != 0) {

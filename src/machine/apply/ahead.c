@@ -60,7 +60,7 @@ static void expect_read(struct window *w, const struct hf_state_read *req)
     struct hf_carrier carrier = {.realm = req->realm};
     uint32_t at = 0;
 
-    if (req->phase != HF_READ_NEW)
+    if (req->phase != HF_READ_NEW || req->tried != NULL)
         return;
     if (row->id == UINT16_MAX && args.n > 2 && hf_slice_is(args.at[0], HF_COMMAND_IN_READ) &&
         hf_carrier_parse(args.at[1], &carrier)) {

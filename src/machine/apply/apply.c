@@ -116,12 +116,17 @@ static void end_reply(struct hf_apply_result *result, struct hf_claim *claim)
     result->end[result->n++] = (uint32_t)(claim->start = out->buf.len);
 }
 
-static void note_position(struct hf_apply_notes *notes, uint32_t position)
+static void reach_position(struct hf_apply_notes *notes, uint32_t position)
 {
     if (notes->feed && notes->feed_at)
         notes->feed_at[position] = notes->feed->records.len;
     if (notes->times_ns)
-        notes->times_ns[position] = notes->env->boot_ns(notes->env);
+        notes->times_ns[position] = notes->env->boot_ns(notes->env) - notes->reads_ns;
+    if (notes->reads == NULL || notes->reads->next == NULL || notes->reads->next->position != position)
+        return;
+    inline_run(notes->reads, position);
+    if (notes->times_ns)
+        notes->reads_ns = notes->env->boot_ns(notes->env) - notes->times_ns[position];
 }
 
 /* Runs the apply function of each command (apply_set for SET), which changes the store and writes the reply. A command
@@ -153,7 +158,7 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
 
         current_set_command(notes->current, e, position + 1);
         hf_wrong_reach(payload);
-        note_position(notes, position);
+        reach_position(notes, position);
         if (accounts) {
             claim.account = accounts[position];
             out = claim.account == HF_APPLY_UNWANTED && result->is_spare ? &nobody : all;
@@ -180,7 +185,7 @@ static int apply_commands(struct hf_store *s, struct hf_entry_reader *reader, co
     }
     hf_budget_end(&cx.budget);
     all->claim = NULL;
-    note_position(notes, position);
+    reach_position(notes, position);
     current_set_command(notes->current, e, 0);
     hf_topic_end_entry(&cx);
     if (cx.are_settings_changed) {

@@ -56,7 +56,8 @@ struct hf_state_entry {
     void *data;
     void (*cb)(struct hf_state_entry *req); /* if NULL, req is freed with hf_free */
     struct hf_log_entry *entry;             /* one reference, owned by req and dropped before cb */
-    uint64_t *times_ns; /* NULL, or receives the boot clock before each command and after the last */
+    uint64_t *times_ns;          /* NULL, or receives the boot clock before each command and after the last */
+    struct hf_state_read *reads; /* that run between its commands, in order (inline.c); their cb is not called */
     bool wants_replies;
     bool ends_job;                 /* cb does not wait for later requests */
     bool is_failed;                /* out: not applied, because the state has failed */
@@ -77,7 +78,7 @@ struct hf_state_read {
     int64_t shown_clock_ms;              /* if clock_ms is 0: this node's estimate of the clock, for reporting remaining
                                           * time; 0 = none */
     uint64_t seed;                       /* for RANDOMKEY */
-    bool may_wait;                       /* see hf_read_ctx */
+    bool may_wait, is_guess;             /* see hf_read_ctx */
     bool is_bounded;                     /* it limits its own work, and is never restarted as a long read */
     bool is_short;                       /* it only looks up a few short keys and items, so it may run on the loop */
     const struct hf_node_status *status; /* for INFO and similar commands; must stay valid until cb */
@@ -96,10 +97,16 @@ struct hf_state_read {
     /* Unless NULL: called before cb, whenever the read has returned from the state thread, where it took tried_ns. */
     void (*on_tried)(struct hf_state_read *req, bool is_long);
     uint64_t tried_ns; /* in cb, it includes the time as a long read */
+    /* Unless NULL, the request is a trial of these reads, instead of a command. They get no reply, and tried_ns is 0
+     * from the first one on that is too long to run inline. */
+    struct hf_state_read *tried;
+    struct hf_state_read *next; /* in hf_state_entry.reads or `tried`; otherwise private */
+    /* An inline read precedes the command at this position. Set is_failed, which remains if it has no reply. */
+    uint32_t position;
+    bool is_spare; /* another node has probably answered it */
     /* private */
     enum { HF_READ_NEW = 0, HF_READ_LONG, HF_READ_DONE, HF_READ_FAILED } phase;
     struct long_read *as_long;
-    struct hf_state_read *next; /* behind the same long read */
 };
 
 struct hf_state_config {

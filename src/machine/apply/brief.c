@@ -22,7 +22,7 @@ void brief_run(struct hf_state *st)
     for (; j->n_done < j->n && j->items[j->n_done] & ITEM_IS_READ; j->n_done++) {
         struct hf_state_read *req = (struct hf_state_read *)(j->items[j->n_done] & ~ITEM_IS_READ);
 
-        if (!req->is_short || !long_reads_try_briefly(st, req))
+        if (!req->is_short || !(req->tried ? inline_try(st, req, true) : long_reads_try_briefly(st, req)))
             break;
         hf_counter_add(st->stats.brief_reads, 1);
     }

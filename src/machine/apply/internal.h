@@ -5,6 +5,7 @@
  *   state.c     the state thread
  *   long_read.c long-running reads, on a separate thread
  *   brief.c     short reads, on the loop
+ *   inline.c    reads between the commands of an entry
  *   stall.c     interrupts the queue while memory is short
  *   ahead.c     reads ahead the rows that commands will need
  *   redo.c      redo files, which let a restart skip most entries
@@ -40,6 +41,17 @@ void hf_settings_list(struct hf_store *s, struct hf_buf *out, uint32_t *level);
  * each deleted setting. */
 void hf_settings_compare(const struct hf_buf *before, const struct hf_buf *now, bool is_all,
                          void (*cb)(void *data, struct hf_slice name, struct hf_slice value), void *data);
+
+/* inline.c */
+struct inline_reads {
+    struct hf_state *st;
+    struct hf_state_read *next;
+    struct hf_tally excess; /* the steps of each account's long ones */
+};
+/* Runs the next reads that have this position. */
+void inline_run(struct inline_reads *all, uint32_t position);
+/* Returns true if all reads of the trial were short. A brief trial runs on the loop, and may be repeated. */
+bool inline_try(struct hf_state *st, struct hf_state_read *trial, bool is_brief);
 
 enum job_kind { JOB_ITEMS, JOB_SWAP, JOB_SUSPEND, JOB_REPORT, JOB_FREEZE, JOB_SETTLE, JOB_FREE, JOB_MEASURE };
 

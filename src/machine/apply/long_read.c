@@ -51,8 +51,10 @@ struct run {
     struct long_reader *reader; /* NULL in the trial */
     uint64_t ends_ns;           /* of the trial */
     uint64_t limit_steps;       /* between two pauses; 0 = none */
+    uint64_t steps;             /* since the last pause, if there is a limit */
     unsigned n_asked;
     bool is_metered, is_exceeded;
+    bool is_unheard;
     bool has_left; /* the store */
 };
 
@@ -71,8 +73,12 @@ static inline void start_meter(struct run *r)
 /* Returns false if the limit has ended the read. */
 static inline bool stop_meter(struct run *r)
 {
-    if (r->is_metered)
-        r->is_exceeded = hf_store_swap_meter(r->st->store, (struct hf_meter){0}).is_exceeded;
+    if (r->is_metered) {
+        struct hf_meter meter = hf_store_swap_meter(r->st->store, (struct hf_meter){0});
+
+        r->is_exceeded = meter.is_exceeded;
+        r->steps = meter.steps;
+    }
     r->is_metered = false;
     return !r->is_exceeded;
 }
@@ -119,6 +125,8 @@ static bool run_read(struct run *r, bool has_notes, uint64_t now_ms)
                              .seed = req->seed,
                              .status = req->status,
                              .may_wait = req->may_wait,
+                             .is_guess = req->is_guess,
+                             .is_passive = r->is_unheard,
                              .turn = &r->turn,
                              .bytes_max = atomic_load_explicit(&st->reply_bytes_max, memory_order_relaxed)};
 
@@ -135,6 +143,8 @@ static bool run_read(struct run *r, bool has_notes, uint64_t now_ms)
         hf_reply_free(&req->reply);
         return false;
     }
+    if (r->is_unheard)
+        return !cx.is_too_long;
     if (r->is_exceeded) {
         cx = (struct hf_read_ctx){0};
         hf_reply_free(&req->reply);
@@ -237,6 +247,35 @@ bool long_reads_try_briefly(struct hf_state *st, struct hf_state_read *req)
     r.pauses.is_over = !run_read(&r, false, st->env->boot_ms(st->env));
     leave_store(&r);
     return !r.pauses.is_over;
+}
+
+static bool inline_may_go_on(struct hf_pauses *p)
+{
+    return !HF_CONTAINER_OF(p, struct run, pauses)->st->longs.is_closing;
+}
+
+static bool inline_has_all(struct hf_reader_turn *t, uint64_t n_steps)
+{
+    return hf_store_charge(HF_CONTAINER_OF(t, struct run, turn)->st->store, n_steps);
+}
+
+uint64_t long_reads_run_within(struct hf_state *st, struct hf_state_read *req, uint64_t limit_steps,
+                               enum read_mode mode)
+{
+    struct run r = {.pauses = {.may_go_on = mode == READ_INLINE ? inline_may_go_on : trial_may_go_on,
+                               .is_brief = mode == READ_BRIEF_TRIAL},
+                    .turn = {.has_all = inline_has_all},
+                    .st = st,
+                    .req = req,
+                    .limit_steps = limit_steps,
+                    .is_unheard = mode != READ_INLINE};
+
+    if (req->shown_clock_ms == 0)
+        req->shown_clock_ms = hf_store_log_time_ms(st->store);
+    r.pauses.is_over = !run_read(&r, false, 0);
+    leave_store(&r);
+    /* A reply that is complete is kept, even if its length exceeds the limit. */
+    return r.pauses.is_over ? UINT64_MAX : hf_min_u64(1 + r.steps + req->reply.buf.len / HF_BYTES_A_STEP, limit_steps);
 }
 
 void long_reads_take_turn(struct hf_state *st)

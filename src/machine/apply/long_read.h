@@ -67,6 +67,11 @@ void long_reads_give_turn(struct hf_state *st);
 void long_reads_try(struct hf_state *st, struct hf_state_read *req, uint64_t queued_ns, uint64_t now_ms);
 /* On the loop, while no other thread uses the store. Returns false if the read was aborted, without any effect. */
 bool long_reads_try_briefly(struct hf_state *st, struct hf_state_read *req);
+/* Runs a read without pauses, and returns its steps, including those of its reply, up to the limit. Returns UINT64_MAX
+ * if it has no reply. A trial counts in no statistics. */
+enum read_mode { READ_INLINE, READ_TRIAL, READ_BRIEF_TRIAL };
+uint64_t long_reads_run_within(struct hf_state *st, struct hf_state_read *req, uint64_t limit_steps,
+                               enum read_mode mode);
 /* On the state thread, before the store is closed: waits until no read is using it. */
 void long_reads_leave(struct hf_state *st);
 /* The job of a reader. The phase of its read stays HF_READ_LONG if it has given way to another. */

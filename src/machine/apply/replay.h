@@ -15,6 +15,8 @@ struct hf_apply_notes {
     struct hf_env *env;
     struct hf_records_changes *changes;
     struct hf_current *current;
+    struct inline_reads *reads;
+    uint64_t reads_ns;         /* their time so far, which times_ns omits */
     bool are_settings_changed; /* set, and never cleared, if the entry may have changed settings */
 };
 

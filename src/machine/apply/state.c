@@ -106,7 +106,9 @@ void state_job_push(struct state_job *j, uintptr_t item)
 static int run_entry(struct state_job *j, struct hf_state_entry *req)
 {
     struct hf_apply_result *result = req->wants_replies ? &req->result : NULL;
+    struct inline_reads reads = {.st = j->st, .next = req->reads};
     struct hf_apply_notes notes = {.result = result,
+                                   .reads = req->reads != NULL ? &reads : NULL,
                                    .feed = &j->feed,
                                    .times_ns = req->times_ns,
                                    .env = j->st->env,
@@ -116,6 +118,7 @@ static int run_entry(struct state_job *j, struct hf_state_entry *req)
 
     current_begin(j->st, req->entry);
     err = hf_apply_commands(j->st->store, req->entry, HF_ENTRY_COMMANDS_MAX, &notes, j->why, sizeof j->why);
+    hf_tally_clear(&reads.excess);
     j->reply_bytes += req->result.replies.buf.len;
     j->has_settings = j->has_settings || notes.are_settings_changed;
     if (err == 0 && atomic_load_explicit(&j->st->monitor.has_interrupted, memory_order_relaxed)) {
@@ -151,7 +154,10 @@ static int run_read(struct state_job *j, struct hf_state_read *req, uint64_t now
     const char *text;
     int err;
 
-    long_reads_try(j->st, req, j->submitted_ns, now_ms);
+    if (req->tried != NULL)
+        (void)inline_try(j->st, req, false);
+    else
+        long_reads_try(j->st, req, j->submitted_ns, now_ms);
     /* A failed store reports every key as absent, which must not become a reply (R15). */
     err = j->st->is_blank ? 0 : hf_store_error(j->st->store, &text);
     if (err != 0)
@@ -799,7 +805,7 @@ void state_queue_read(struct hf_state *st, struct hf_state_read *req)
 void hf_state_read(struct hf_state *st, struct hf_state_read *req)
 {
     HF_ASSERT(!st->is_closing);
-    HF_ASSERT(req->command->read);
+    HF_ASSERT(req->command->read != NULL || req->tried != NULL);
     req->reply = (struct hf_reply){.claim = req->claim};
     req->needs_tick = false;
     req->phase = HF_READ_NEW;

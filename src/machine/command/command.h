@@ -129,7 +129,8 @@ struct hf_read_ctx {
     bool is_in_script;
     bool is_passive;        /* lookups do not count as a use of the key, for eviction */
     bool may_wait;          /* an XREAD that finds nothing returns the ids to resume after, as a PUSH */
-    bool needs_write;       /* out, with seems_to_read: it must run as a WRITE; the reply is then discarded */
+    bool is_guess;          /* see HF_CMD_MAY_READ */
+    bool needs_write;       /* out, with that or seems_to_read: it must run as a WRITE; the reply is then discarded */
     struct hf_slice user;   /* the user that scripts run as; "" = `default` */
     int64_t ready_in_ms;    /* out, if find_ready finds nothing: when to retry; 0 = only after a change */
     struct hf_reads *reads; /* as in hf_apply_ctx */
@@ -191,6 +192,8 @@ enum hf_command_flags {
     HF_CMD_ONE_SHARD = 1 << 23,   /* is refused */
 
     HF_CMD_TENANT = 1 << 24, /* may run in the realm of a tenant, where all other commands are refused */
+    /* WRITE: it often changes nothing. With is_guess, its `read` then replies as `apply` would, or sets needs_write. */
+    HF_CMD_MAY_READ = 1 << 25,
 };
 
 /* Commands that concern the connection rather than the state. The Redis front end (dispatch for WAIT) handles them. */
@@ -402,7 +405,7 @@ const struct hf_command *hf_command_find(struct hf_slice name);
  * this is a READ row with the same name and id. On failure, returns NULL with the exact Redis error in err: unknown
  * command, unknown subcommand or wrong number of arguments. */
 const struct hf_command *hf_command_resolve(const struct hf_args *args, struct hf_reply *err);
-/* Returns the READ variant of a WRITE row with only_reads or seems_to_read. */
+/* Returns the READ variant of a WRITE row with only_reads, seems_to_read or HF_CMD_MAY_READ. */
 const struct hf_command *hf_command_reader(const struct hf_command *row);
 /* Returns the LOCAL variant of a READ row that also has `local`, which replies without the state (PUBSUB). */
 const struct hf_command *hf_command_local(const struct hf_command *row);

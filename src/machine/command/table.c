@@ -31,7 +31,7 @@ static struct {
     const struct hf_command *all[ROWS_MAX]; /* top-level rows, NULL at the end */
     const struct hf_command *by_op[HF_OP_LIMIT];
     struct hf_command internal[256]; /* rows without an id; ended by a row without a name */
-    struct hf_command variants[24];  /* of hf_command_reader and hf_command_local; ended likewise */
+    struct hf_command variants[32];  /* of hf_command_reader and hf_command_local; ended likewise */
     uint16_t hash[HASH_BUCKETS];     /* 1 + position in all; 0 = free */
     uint16_t n_ids, n_all;
 } table;
@@ -77,7 +77,7 @@ static void add_reader(const struct hf_command *row)
     struct hf_command *reader = add_variant(row);
 
     reader->op = 0;
-    reader->flags = (row->flags & ~(uint32_t)(HF_CMD_WRITE | HF_CMD_DENYOOM)) | HF_CMD_READ;
+    reader->flags = (row->flags & ~(uint32_t)(HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_MAY_READ)) | HF_CMD_READ;
     reader->plan = NULL;
     reader->apply = NULL;
     reader->only_reads = NULL;
@@ -118,7 +118,7 @@ static void give_id(struct hf_command *row)
     command_derive_access(row);
     table.at[table.n_ids++] = row;
     give_op(row);
-    if (row->only_reads != NULL || row->seems_to_read != NULL)
+    if (row->only_reads != NULL || row->seems_to_read != NULL || row->flags & HF_CMD_MAY_READ)
         add_reader(row);
     else if ((row->flags & HF_CMD_READ) && row->local != NULL)
         add_variant(row)->flags ^= HF_CMD_READ | HF_CMD_LOCAL;

@@ -257,6 +257,8 @@ static void run_any(struct script_call *call, const struct hf_args *words, struc
     } else if (row->flags & HF_CMD_READ) {
         run_read(w, row, words, out);
     } else if (w->is_read_only || !w->apply) {
+        if (!w->is_read_only)
+            w->read->needs_write = true;
         hf_reply_error(out, ERR_READ_ONLY);
     } else if (w->is_full && !call->has_written && adds_keys(w, row, words)) {
         hf_reply_error(out, hf_store_entered(w->store) != 0 ? HF_ERR_REALM_FULL : HF_ERR_OOM);
@@ -319,7 +321,8 @@ static bool may_go_on(struct script_call *call)
 
     return hf_monitored_poll(&w->monitored) && charge_steps(w, call->steps) &&
            (w->claim == NULL || w->claim->wanted_bytes == 0) &&
-           (w->is_in_entry ? hf_store_fits(w->store, 0) : hf_store_may_go_on(w->store) && !w->read->needs_tick);
+           (w->is_in_entry ? hf_store_fits(w->store, 0)
+                           : hf_store_may_go_on(w->store) && !w->read->needs_tick && !w->read->needs_write);
 }
 
 static void log_text(struct script_call *call, enum script_level level, struct hf_slice text)
@@ -590,10 +593,15 @@ bool script_apply(struct hf_apply_ctx *cx, const struct script_request *request,
 
 void script_read(struct hf_read_ctx *cx, const struct script_request *request, struct hf_reply *out)
 {
-    struct world w = {.store = cx->store, .read = cx, .is_read_only = true};
+    struct world w = {.store = cx->store, .read = cx};
     struct hf_claim *claim = out->claim;
     bool is_heard = true, is_code_right;
 
+    /* As a write it would be refused. */
+    if (cx->is_guess && !request->is_read_only && request->has_flags && hf_store_is_full(cx->store)) {
+        cx->needs_write = true;
+        return;
+    }
     /* A tenant's read-only scripts share the steps of their request, so that many of them cannot stall the shard
      * (R588). */
     if (cx->is_in_entry && hf_store_entered(cx->store) != 0) {

@@ -321,16 +321,21 @@ static void apply_evalsha(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
 
 static void read_eval(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    struct script_request r = {.is_read_only = true};
+    struct script_request r = {.is_read_only = !cx->is_guess};
     const char *problem = script_split(args, 2, &r);
     uint8_t id[SCRIPT_ID_BYTES];
+    struct hf_slice known;
+    bool is_loaded;
 
     if (problem) {
         hf_reply_error(out, problem);
         return;
     }
     script_hash(args->at[1], id);
-    (void)run_script(NULL, cx, &r, id, args->at[1], out);
+    if (cx->is_guess && !find_script(cx->store, id, &known, &is_loaded))
+        cx->needs_write = true; /* to store it for EVALSHA */
+    else
+        (void)run_script(NULL, cx, &r, id, args->at[1], out);
 }
 
 /* The read may pause, and others change the script. */
@@ -360,16 +365,16 @@ static void read_evalsha_ro(struct hf_read_ctx *cx, const struct hf_args *args, 
         read_copy(cx, &r, id, script, out);
 }
 
-/* EVALSHA that seems to read: only where this state has the script, and it says so. */
+/* EVALSHA that seems to read: only where this state has the script, and it says so or is guessed to. */
 static void read_evalsha(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    struct script_request r = {.is_read_only = true};
+    struct script_request r = {0};
     uint8_t id[SCRIPT_ID_BYTES];
     struct hf_slice script;
     bool is_loaded;
 
     if (!script_split(args, 2, &r) && read_id(args->at[1], id) && find_script(cx->store, id, &script, &is_loaded) &&
-        says_no_writes(script))
+        (cx->is_guess || says_no_writes(script)))
         read_copy(cx, &r, id, script, out);
     else
         cx->needs_write = true; /* which says so if there is none */
@@ -663,7 +668,7 @@ const struct hf_command hf_commands_script[] = {
      .op = HF_OP_EVAL,
      .level = HF_LEVEL_SCRIPTS,
      .arity = -3,
-     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM,
+     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_MAY_READ,
      .keys = HF_COUNTED_KEYS(2),
      .plan = plan_eval,
      .apply = apply_eval,
@@ -679,7 +684,7 @@ const struct hf_command hf_commands_script[] = {
      .op = HF_OP_EVALSHA,
      .level = HF_LEVEL_SCRIPTS,
      .arity = -3,
-     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM,
+     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_MAY_READ,
      .keys = HF_COUNTED_KEYS(2),
      .plan = plan_evalsha,
      .apply = apply_evalsha,

@@ -639,15 +639,15 @@ static void apply_fcall(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
     hf_free(args);
 }
 
-/* FCALL that seems to read: only where this state has the function, and it says so. */
+/* FCALL that seems to read: only where this state has the function, and it says so or is guessed to. */
 static void read_fcall(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    struct script_request r = {.is_read_only = true};
+    struct script_request r = {0};
     struct library library;
     struct function f;
 
     if (!script_split(args, 2, &r) && find_function(cx->store, args->at[1], &library, &f) &&
-        (f.flags & SCRIPT_NO_WRITES)) {
+        (cx->is_guess || (f.flags & SCRIPT_NO_WRITES))) {
         call(cx->store, NULL, cx, &r, args->at[1], out);
         return;
     }
@@ -994,7 +994,7 @@ const struct hf_command hf_commands_function[] = {
     {.name = "fcall",
      WRITES(HF_OP_FCALL),
      .arity = -3,
-     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM,
+     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_MAY_READ,
      .keys = HF_COUNTED_KEYS(2),
      .plan = plan_fcall,
      .apply = apply_fcall,

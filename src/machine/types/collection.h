@@ -50,6 +50,8 @@ void hf_items_add(struct hf_apply_ctx *cx, enum hf_type type, struct hf_slice to
 
 /* hf_op_events.refine of LMOVE, LMPOP and ZMPOP, shared with their blocking forms. */
 void hf_events_of_lmove(const struct hf_feed_record *r, struct hf_event events[2]);
+/* The `read` of the pops, which have HF_CMD_MAY_READ. */
+void hf_read_empty_pop(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
 void hf_events_of_lmpop(const struct hf_feed_record *r, struct hf_event events[2]);
 void hf_events_of_zmpop(const struct hf_feed_record *r, struct hf_event events[2]);
 

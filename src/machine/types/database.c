@@ -272,7 +272,7 @@ static void read_in(struct hf_read_ctx *cx, const struct hf_args *args, struct h
     hf_store_select(cx->store, carrier.database);
     if (carrier.user.len != 0)
         cx->user = carrier.user;
-    cx->is_passive = carrier.is_passive;
+    cx->is_passive |= carrier.is_passive;
     if (carrier.wants_reads) {
         hf_reads_begin(&reads, out);
         cx->reads = &reads;

@@ -8,6 +8,7 @@ types_files = files(
   'conditional.c',
   'database.c',
   'decimal.c',
+  'empty.c',
   'evict.c',
   'geo.c',
   'geohash.c',

@@ -424,7 +424,7 @@ static enum hf_wait start_waiting(struct hf_dispatcher *d, struct hf_lane *lane)
     struct hf_dispatch_req *req;
 
     while ((req = lane->waiting.first) != NULL) {
-        enum hf_wait wait = hf_dispatch_start(d, lane, req);
+        enum hf_wait wait = lane->inlining.is_on_trial ? WAIT_LANE : hf_dispatch_start(d, lane, req);
 
         count_words(d, req);
         if (wait == WAIT_NOTHING)
@@ -718,10 +718,16 @@ static void abandon_forwarded(struct hf_lane *lane)
         (void)hf_proxy_abandon(lane->d->proxy, link, lane->id, lane->term);
 }
 
-void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req *req))
+void hf_dispatch_drop_queue(struct hf_lane *lane)
 {
     struct hf_dispatch_req *req;
 
+    while (!lane->inlining.is_on_trial && (req = hf_dispatch_pop(&lane->waiting)) != NULL)
+        hf_dispatch_finish(req, END_REJECTED);
+}
+
+void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req *req))
+{
     HF_ASSERT(!lane->is_closed);
     lane->is_closed = true;
     lane->release = release;
@@ -730,8 +736,7 @@ void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req 
     lane->returned = NULL;
     if (lane->on_close != NULL)
         lane->on_close->cb(lane->on_close);
-    while ((req = hf_dispatch_pop(&lane->waiting)) != NULL)
-        hf_dispatch_finish(req, END_REJECTED);
+    hf_dispatch_drop_queue(lane);
     if (lane->n_in_flight > 0) /* HF.WAIT may have a day to wait */
         lane->d->wakes_awaiting = true;
     hf_dispatch_leave(lane);
@@ -772,7 +777,7 @@ static void enter_lane(struct hf_lane *lane, struct hf_dispatch_req *req)
     req->doubt = HF_DOUBT_NONE;
     req->wrapped = NULL;
     req->resumed = NULL;
-    req->needs_writer = false;
+    req->needs_writer = req->is_guess = req->is_short = req->is_inline = false;
     if (req->user)
         hf_rights_hold(req->user);
     if (req->is_moving && req->waiter) {
@@ -812,6 +817,10 @@ void hf_lane_submit(struct hf_lane *lane, struct hf_dispatch_req *req)
     enter_lane(lane, req);
     if (lane->is_remote ? lane->is_from_other_shard : !d->foreign)
         hf_dispatch_try_to_read(req);
+    if (req->command->flags & HF_CMD_WRITE)
+        lane->inlining.write_seq = req->seq;
+    else if (hf_dispatch_follows_write(req))
+        lane->inlining.wanted_seq = req->seq;
     hf_dispatch_push(&lane->waiting, req);
     if (lane->n >= d->config.lane_queue_max)
         lane->is_full = true;
@@ -871,6 +880,9 @@ static struct hf_dispatcher *new_dispatcher(struct hf_env *env, const struct hf_
     d->former_timer.cb = on_former;
     d->memory.timer.cb = on_memory;
     d->chores.timer = (struct hf_timer){.data = d, .cb = on_chores};
+    d->inline_total =
+        hf_stats_counter(stats, "dispatch_inline_reads_total", NULL,
+                         "Reads that followed a write of their client, and ran at their place in an entry");
     d->no_leader_total =
         hf_stats_counter(stats, "dispatch_no_leader_total", NULL, "Commands that failed because no leader was reached");
     d->overloaded_total = hf_stats_counter(stats, "dispatch_overloaded_total", NULL,

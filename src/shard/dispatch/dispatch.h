@@ -2,7 +2,8 @@
  *
  * A lane is an ordered stream of commands: a connection to this node, or a client of another node whose commands arrive
  * through the proxy. One rule keeps the order (I7): a command starts only if its lane has nothing in flight, or if
- * everything in flight has the same kind (write, read, forwarded) and the same destination (leader and term).
+ * everything in flight has the same kind (write, read, forwarded) and the same destination (leader and term). A short
+ * read between writes counts as a write, because it runs at its place in the log (inline.c).
  *
  * A WRITE is planned, proposed, and answered when it is applied. A READ passes the read gate and then runs on the state
  * thread. A node that is not the leader forwards both. If no leader is known, they wait for no_leader_timeout_ms and
@@ -168,11 +169,13 @@ enum hf_finding {
 struct hf_watch {
     struct hf_table_link link; /* the hash is the number of the call */
     struct hf_list_node in_list;
-    struct hf_spares *spares; /* of the entry with its last mark, or NULL */
-    struct hf_slice carried;  /* by that mark */
-    uint64_t held_ms;         /* since when (boot clock); 0 = the proxy still has the call */
-    uint64_t seen_index;      /* of another shard's log: up to which all its marks are known */
-    uint64_t seen_term;       /* of an entry up to there */
+    struct hf_list_node in_unplaced;
+    struct hf_spares *spares;         /* of the entry with its last mark, or NULL */
+    const struct hf_state_read *read; /* of a read: runs in that entry, before a later write of its lane */
+    struct hf_slice carried;          /* by that mark */
+    uint64_t held_ms;                 /* since when (boot clock); 0 = the proxy still has the call */
+    uint64_t seen_index;              /* of another shard's log: up to which all its marks are known */
+    uint64_t seen_term;               /* of an entry up to there */
     uint32_t position;
     bool is_opaque, has_gap, is_lost;
 };
@@ -223,6 +226,9 @@ struct hf_dispatch_req {
     bool is_for_leader;              /* a read that this node could not answer in time; cb may read this */
     bool needs_writer;               /* SQL that has already run as a READ */
     bool is_userless;                /* the user that another node named does not exist any more */
+    bool is_guess;                   /* `writer` is set because of HF_CMD_MAY_READ */
+    bool is_short;                   /* its trial allows it to run inline */
+    bool is_inline;                  /* its reply may reflect only a part of the entry `index`; cb may read this */
     bool is_moving;                  /* between hf_lane_owner.on_misrouted and its next lane */
     const struct hf_command *writer; /* the original row of a WRITE that runs as a READ (seems_to_read), or NULL */
     uint64_t needed_index, deadline_ms;
@@ -239,6 +245,7 @@ struct hf_dispatch_req {
     union {
         struct hf_propose_req propose;
         struct hf_state_read read;
+        struct hf_propose_read inlined;
         struct {
             struct hf_proxy_call call;
             struct hf_watch watch; /* with call.wants_mark */

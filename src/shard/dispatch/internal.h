@@ -5,6 +5,8 @@
  *   chore.c      the backlog of work that exceeds a stint of the loop
  *   start.c      proposing or forwarding one command, and the meaning of each result
  *   read.c       reads: which state may answer them, and when it is recent enough
+ *   guess.c      writes that are tried as reads
+ *   inline.c     reads that run between the writes of their lane
  *   wrap.c       the request as a command of the state machine
  *   memory.c     preparing the memory for the copy of a large command
  *   remote.c     lanes of other nodes' clients
@@ -132,6 +134,14 @@ struct hf_lane {
         struct hf_list_node in_readers;
         uint32_t n_long; /* long reads in flight */
     } turn;
+    /* inline.c */
+    struct {
+        uint64_t write_seq, proposed_seq; /* the last write that was submitted, and the last one in the log */
+        uint64_t wanted_seq, tried_seq; /* the last read that may follow a write in flight; the end of the last trial */
+        uint32_t n;                     /* in flight */
+        bool is_on_trial;               /* the state thread uses waiting commands */
+        bool has_large_write;           /* in flight */
+    } inlining;
     /* owner.c */
     struct hf_lane_owner *owner;
     struct {
@@ -139,9 +149,10 @@ struct hf_lane {
         bool is_remote;        /* its lane on forwarded_to refuses all further commands */
     } misrouted;
     /* resolve.c */
-    uint32_t n_held;        /* of the commands in flight; nothing starts meanwhile */
-    uint64_t ran_seq;       /* the last forwarded command that may have run */
-    uint64_t waits_in_pass; /* its calls are not decided in this pass */
+    uint32_t n_held;         /* of the commands in flight; nothing starts meanwhile */
+    uint64_t ran_seq;        /* the last forwarded command that may have run */
+    struct hf_list unplaced; /* forwarded reads that may run inline, and precede no marked write yet */
+    uint64_t waits_in_pass;  /* its calls are not decided in this pass */
     /* remote clients */
     uint64_t stream_id; /* with which its commands are marked; 0 = they are not */
     struct hf_proxy_remote *remote;
@@ -271,6 +282,12 @@ struct hf_dispatcher {
         struct hf_timer timer;
     } chores;
 
+    /* guess.c */
+    struct guess_cell {
+        uint8_t doubt, n_skipped;
+        bool was_right;
+    } guesses[2048];
+
     /* memory.c */
     struct {
         struct hf_lane *lane; /* the lane being served; NULL = none */
@@ -359,7 +376,7 @@ struct hf_dispatcher {
 
     struct hf_command_stats *figures; /* by command id */
     uint16_t n_figures;
-    struct hf_counter *no_leader_total, *overloaded_total;
+    struct hf_counter *no_leader_total, *overloaded_total, *inline_total;
     struct hf_gauge *lanes_gauge, *waiting_gauge;
     int64_t n_lanes;
 };
@@ -449,6 +466,8 @@ void hf_dispatch_set_cause(struct hf_dispatch_req *req, enum hf_cause cause);
 void hf_dispatch_fail(struct hf_dispatch_req *req, enum hf_cause cause);
 /* Finishes the first waiting command of its lane with an error of its own. */
 void hf_dispatch_reject(struct hf_dispatch_req *req, const char *error);
+/* Ends the waiting commands of a closed lane. */
+void hf_dispatch_drop_queue(struct hf_lane *lane);
 /* The client of this remote lane has gone. Its commands are dropped from the first slow one on. */
 void hf_dispatch_abandon(struct hf_lane *lane);
 
@@ -621,9 +640,31 @@ void hf_dispatch_open_gate(struct hf_dispatcher *d);
 void hf_dispatch_wake_awaiting(struct hf_dispatcher *d);
 /* Turns a new command that seems to read only into a READ, and back if it has to write after all. */
 void hf_dispatch_try_to_read(struct hf_dispatch_req *req);
+/* Reports whether a new command is probably behind a write of its lane that has not been answered. */
+static inline bool hf_dispatch_follows_write(const struct hf_dispatch_req *req)
+{
+    return req->lane->inlining.write_seq != 0 && req->seq - req->lane->inlining.write_seq < req->lane->n;
+}
 void hf_dispatch_write_after_all(struct hf_dispatch_req *req);
 /* Repeats the read on this node's state. */
 void hf_dispatch_read_again(struct hf_dispatch_req *req);
+
+/* Reports whether an earlier command of its lane runs again, so that its reply would be older than that one's. */
+bool hf_dispatch_is_overtaken(const struct hf_dispatch_req *req);
+
+/* guess.c */
+/* May turn a new command with HF_CMD_MAY_READ into a READ. hf_guess_review may turn it back before it starts. */
+void hf_guess_begin(struct hf_dispatch_req *req);
+void hf_guess_review(struct hf_dispatch_req *req);
+void hf_guess_count(const struct hf_dispatch_req *req, bool is_right);
+
+/* inline.c */
+#define HF_INLINE_WRITE_BYTES_MAX (64u << 10) /* no read is inlined behind a larger write */
+bool hf_inline_is_possible(const struct hf_dispatch_req *req);
+/* On the leader, for a first waiting command after tried_seq. Returns true if the lane must wait for a trial. */
+bool hf_inline_begin_trial(struct hf_lane *lane);
+/* For a first waiting command with is_short. Returns false if it must start as an ordinary read. */
+bool hf_inline_start(struct hf_lane *lane, struct hf_dispatch_req *req, uint64_t term);
 
 /* limit.c */
 enum hf_admission {

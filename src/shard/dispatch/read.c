@@ -25,7 +25,7 @@
  * While the state is bypassed (R70), only NOGATE reads run here. All others are forwarded, including those whose reply
  * was already on its way from the state thread. HF.WAIT then only needs its index to be committed.
  *
- * EVALSHA and FCALL of read-only code run as reads. The code may have changed: a command that has to write after all
+ * EVALSHA and FCALL of read-only code run as reads, as do guesses (guess.c). A command that has to write after all
  * returns to its lane, and the reads after it are repeated. These commands are always forwarded as writes, because
  * other commands may follow immediately.
  *
@@ -151,6 +151,7 @@ static void give_to_state(struct hf_dispatcher *d, struct hf_dispatch_req *req)
         req->claim.account = req->lane->turn.sharer->link.hash;
     hf_dispatch_wrap_read(req, read);
     read->may_wait = req->waiter && !(req->waiter->is_over && hf_dispatch_is_of_topics(req));
+    read->is_guess = req->is_guess;
     read->clock_ms = req->clock_ms;
     if (req->clock_ms == 0)
         read->shown_clock_ms = hf_propose_cluster_clock(d->proposer, &term);
@@ -233,10 +234,10 @@ static bool is_after_waiting(const struct hf_lane *lane, const struct hf_dispatc
     return lane->waiting.first && lane->waiting.first->seq < req->seq;
 }
 
-/* An earlier command of its lane waits again, or has gone back to where it came from and runs at the next leader. */
-static bool is_overtaken(const struct hf_lane *lane, const struct hf_dispatch_req *req)
+/* The earlier command waits again, or has gone back to where it came from and runs at the next leader. */
+bool hf_dispatch_is_overtaken(const struct hf_dispatch_req *req)
 {
-    return (lane->is_remote && req->term <= lane->refused_term) || is_after_waiting(lane, req);
+    return (req->lane->is_remote && req->term <= req->lane->refused_term) || is_after_waiting(req->lane, req);
 }
 
 static void await(struct hf_dispatcher *d, struct hf_dispatch_req *req, uint64_t index, uint64_t wait_ms);
@@ -318,6 +319,8 @@ static void on_read(struct hf_state_read *read)
         }
         return;
     }
+    if (req->is_guess)
+        hf_guess_count(req, !read->needs_write);
     if (read->needs_write)
         req->claim.wanted_bytes = 0;
     if (req->claim.wanted_bytes != 0 && hf_dispatch_wait_for_memory(req))
@@ -331,7 +334,7 @@ static void on_read(struct hf_state_read *read)
         hf_dispatch_put_back(req); /* a node of another shard would send it back unchanged */
         return;
     }
-    if (is_overtaken(lane, req)) {
+    if (hf_dispatch_is_overtaken(req)) {
         give_back(req);
         return;
     }
@@ -357,7 +360,7 @@ bool hf_dispatch_wants_sql_read(const struct hf_dispatch_req *req)
 {
     const struct hf_lane *lane = req->lane;
 
-    return !lane->d->is_stopped && !lane->d->is_bypassing && !lane->is_closed && !is_overtaken(lane, req);
+    return !lane->d->is_stopped && !lane->d->is_bypassing && !lane->is_closed && !hf_dispatch_is_overtaken(req);
 }
 
 /* SQL.QUERY needs the writer for an index that the leader has yet to verify. It keeps its name and permissions. */
@@ -480,16 +483,22 @@ static bool seems_to_read(const struct hf_dispatch_req *req)
 
 void hf_dispatch_try_to_read(struct hf_dispatch_req *req)
 {
-    if (!req->command->seems_to_read || !(seems_to_read(req) || hf_dispatch_defers_sql(req)))
-        return;
-    req->writer = req->command;
-    req->command = hf_command_reader(req->writer);
+    if (req->command->seems_to_read && (seems_to_read(req) || hf_dispatch_defers_sql(req))) {
+        req->writer = req->command;
+        req->command = hf_command_reader(req->writer);
+    } else if (req->command->flags & HF_CMD_MAY_READ && !hf_dispatch_follows_write(req)) {
+        hf_guess_begin(req);
+    }
 }
 
 void hf_dispatch_write_after_all(struct hf_dispatch_req *req)
 {
     req->command = req->writer;
     req->writer = NULL;
+    req->is_guess = false;
+    if (req->lane->inlining.write_seq < req->seq)
+        req->lane->inlining.write_seq = req->seq;
+    req->lane->inlining.wanted_seq = req->lane->seq;
 }
 
 /* ---- the leader's gate -------------------------------------------------------------------------------- */
@@ -836,6 +845,12 @@ static bool may_users_be_old(const struct hf_dispatcher *d, const struct hf_disp
     return depends_on_users(d, req, leads) && (d->fresh_ms == 0 || now_ms(d) - d->fresh_ms >= d->config.users_age_ms);
 }
 
+/* At any level, such a read is faster on the leader, where the next write need not wait for it. */
+static bool is_between_forwarded(const struct hf_lane *lane, const struct hf_dispatch_req *req)
+{
+    return lane->kind == KIND_FORWARDED && lane->inlining.write_seq > req->seq && hf_inline_is_possible(req);
+}
+
 enum hf_wait hf_dispatch_start_read(struct hf_dispatcher *d, struct hf_lane *lane, struct hf_dispatch_req *req,
                                     bool leads, uint64_t term)
 {
@@ -857,7 +872,8 @@ enum hf_wait hf_dispatch_start_read(struct hf_dispatcher *d, struct hf_lane *lan
     if (req->command->flags & HF_CMD_NOGATE)
         return start_here(d, lane, req, LOCAL_NOGATE, 0);
     if (req->is_for_leader || d->is_bypassing || !hf_level_is_served(hf_state_level(d->state)) ||
-        (level == HF_READ_SESSION && has_no_tokens(d, req)) || may_users_be_old(d, req, leads))
+        (level == HF_READ_SESSION && has_no_tokens(d, req)) || may_users_be_old(d, req, leads) ||
+        is_between_forwarded(lane, req))
         level = HF_READ_LINEARIZABLE;
     if (level != HF_READ_LINEARIZABLE && depends_on_users(d, req, leads))
         renew_ahead(d, d->config.users_age_ms);

@@ -87,7 +87,7 @@ static void holder_end(struct hf_holder *h)
 
     h->is_ended = false;
     hf_dispatch_fail_blocked(lane, HF_CAUSE_NO_MEMORY);
-    if (lane->n_in_flight != 0)
+    if (lane->n_in_flight != 0 || lane->inlining.is_on_trial)
         return;
     while ((req = lane->waiting.first) != NULL && (req->waiter == NULL || !req->waiter->is_uncertain)) {
         hf_dispatch_leave_queue(lane, req);

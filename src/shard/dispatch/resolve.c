@@ -142,7 +142,9 @@ static void reply_with_spare(struct hf_dispatcher *d, struct hf_dispatch_req *re
     req->outcome = hf_wire_outcome(hf_dispatch_reply(req));
     if (req->outcome == HF_OUTCOME_MISROUTED) /* it was applied, so a script has returned that text */
         req->outcome = HF_OUTCOME_REPLIED;
-    req->index = req->entry = d->foreign ? 0 : req->op.call.index;
+    req->index = d->foreign ? 0 : req->op.call.index;
+    req->entry = is_write(req) ? req->index : 0;
+    req->is_inline = !is_write(req);
     hf_dispatch_landed(req);
     hf_dispatch_finish(req, END_RAN);
 }
@@ -259,14 +261,14 @@ void hf_resolve(struct hf_dispatcher *d)
         d->env->timer_start(d->env, &d->watch.timer, POLL_MS);
 }
 
-/* A leader that has lost its majority replies UNKNOWN without an index. The log will still decide that write, so it is
- * held like a lost one. With an index the write was applied, and that reply is final. */
+/* A leader that has lost its majority replies UNKNOWN without an index. The log will still decide that write or
+ * inline read, so it is held like a lost one. With an index the write was applied, and that reply is final. */
 bool hf_resolve_hold(struct hf_dispatch_req *req, enum hf_proxy_fate fate, struct hf_slice reply)
 {
     struct hf_dispatcher *d = req->lane->d;
     const struct hf_proxy_call *call = &req->op.call;
     bool is_open = fate == HF_PROXY_ANSWERED && call->outcome == HF_OUTCOME_UNKNOWN && call->index == 0 &&
-                   is_write(req) && hf_reply_is_valid(reply);
+                   (is_write(req) || (!d->foreign && hf_inline_is_possible(req))) && hf_reply_is_valid(reply);
 
     HF_ASSERT(call->wants_mark && req->op.watch.held_ms == 0); /* the proxy ends a call once */
     if (fate != HF_PROXY_LOST && !is_open) {

@@ -39,7 +39,7 @@
 /* Commands of one kind and destination share a queue further on, such as the log or the stream to a leader, which keeps
  * their order. Any other could overtake them: a GET could miss the SET before it (R2), or a write to a new leader could
  * precede one that is delayed on its way to the former (R3). A command that has returned unexecuted waits for the later
- * ones to return too. A blocking command is always alone. */
+ * ones to return too. A blocking command is always alone. An inline read (inline.c) counts as a write. */
 bool hf_dispatch_may_start(const struct hf_lane *lane, enum lane_kind kind, uint64_t node_id, uint64_t term)
 {
     if (lane->n_in_flight != 0 && (lane->blocked || lane->waiting.first->waiter))
@@ -323,7 +323,9 @@ static enum hf_wait admit_write(struct hf_dispatcher *d, struct hf_lane *lane, s
     enum hf_admission admission;
     enum hf_wait wait;
 
-    if (!hf_dispatch_may_start(lane, kind, writer, term))
+    /* The permissions of a read are checked when it is answered, so it would see a later change. */
+    if (!hf_dispatch_may_start(lane, kind, writer, term) ||
+        (lane->inlining.n != 0 && req->command->flags & HF_CMD_RIGHTS))
         return WAIT_LANE;
     if (hf_dispatch_is_reverted(d))
         return fail_first(req, HF_CAUSE_REVERTED, 0);
@@ -401,6 +403,9 @@ static enum hf_wait propose_write(struct hf_dispatcher *d, struct hf_lane *lane,
     rc = hf_turns_propose(req, &req->op.propose, &d->plan);
     if (rc == 0) {
         hf_dispatch_note_growth(d, req, false);
+        lane->inlining.proposed_seq = req->seq;
+        lane->inlining.has_large_write =
+            req->turn.bytes > HF_INLINE_WRITE_BYTES_MAX || (lane->n_in_flight != 0 && lane->inlining.has_large_write);
         hf_dispatch_take_off(lane, req, KIND_WRITE, w->writer, term);
         note_import(d, req);
         if (req->command->flags & HF_CMD_RIGHTS)
@@ -675,6 +680,8 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
         lane->has_sent_sql = (req->command->flags & HF_CMD_SQL) != 0;
         if (req->command->flags & HF_CMD_WRITE)
             lane->forwarded_write_seq = req->seq;
+        else
+            req->is_inline = lane->n_in_flight > 1 && lane->forwarded_write_seq != 0; /* the leader decides */
         return WAIT_NOTHING;
     }
     if (rc == HF_E_BUSY)
@@ -708,6 +715,8 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
     uint64_t term = hf_dispatch_term(d), leader;
 
     HF_ASSERT(!lane->is_closed); /* closing empties the queue, and nothing returns to it */
+    if (req->is_guess)
+        hf_guess_review(req);
     if (hf_consensus_is_superseded(d->home->consensus) && concerns_data(req->command))
         return fail_first(req, HF_CAUSE_SUPERSEDED, 0);
     if (lane->holder != NULL && !((req->command->flags & HF_CMD_SQL) && hf_dispatch_is_in_transaction(req)) &&
@@ -749,6 +758,9 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
         return start_operate(d, lane, req);
     if (leads && req->command->flags & HF_CMD_SQL)
         hf_dispatch_follow_deferred(req);
+    if (leads && req->seq <= lane->inlining.wanted_seq && req->seq > lane->inlining.tried_seq &&
+        hf_inline_begin_trial(lane))
+        return WAIT_LANE;
     if (req->command->flags & HF_CMD_READ) {
         /* A follower may only lag behind the reported entry, so the leader decides. */
         if (hf_consensus_stopped_by(d->consensus) != 0 && req->level == HF_READ_LINEARIZABLE &&
@@ -758,6 +770,8 @@ enum hf_wait hf_dispatch_start(struct hf_dispatcher *d, struct hf_lane *lane, st
             req->is_for_leader = true;
         }
         req->missing_level = 0;
+        if (leads && req->is_short && hf_inline_start(lane, req, term))
+            return WAIT_NOTHING;
         return hf_dispatch_start_read(d, lane, req, leads, term);
     }
     if (lane->guard) {

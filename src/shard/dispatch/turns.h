@@ -48,10 +48,12 @@ struct sharer {
     struct hf_dispatcher *d;
     uint64_t n_holders;
     struct hf_flow flows[FLOW_KINDS];
-    struct load takes;       /* of its waiters, which take no turn */
-    struct hf_list readers;  /* lanes whose next read waits for its turn */
-    uint64_t read_ns;        /* expected of its reads on the state thread */
-    uint64_t large_until_ns; /* its reads of the category @fast take turns (boot clock) */
+    struct load takes;         /* of its waiters, which take no turn */
+    struct hf_list readers;    /* lanes whose next read waits for its turn */
+    uint64_t read_ns;          /* expected of its reads on the state thread */
+    uint64_t large_until_ns;   /* its reads of the category @fast take turns (boot clock) */
+    uint64_t inline_ns;        /* expected of its inline reads in flight */
+    uint64_t suspect_until_ns; /* it has none (boot clock) */
 };
 
 /* The recent times of one user's similar commands. Another key may take over the cell at any time. */

@@ -1,6 +1,7 @@
 /* watch.c: looks in the committed entries for the marks of this node's forwarded calls, and keeps the replies that
  * applying them produces as spares. It does so for every call, because an entry may be applied before the loss of its
- * reply is known. resolve.c uses the findings.
+ * reply is known. resolve.c uses the findings. A read has no mark, but can no longer be repeated once a later write of
+ * its lane has one. Its spare is therefore made just before that write.
  *
  * Invariant: HF_FINDING_NOTHING means that no entry since the sending of a call has had an effect for it. Every
  * delivered entry passes hf_dispatcher_watch, and a call has a gap for good once an entry is skipped or unreadable, or
@@ -13,16 +14,29 @@ struct hf_spares {
     struct hf_state_entry apply;
     struct hf_dispatcher *d;
     struct hf_log_entry *entry; /* held if a mark carries a reply */
+    struct hf_state_read **reads_end;
     uint64_t index;
     uint32_t n_commands, n_calls;
     bool is_applied;
     uint64_t accounts[];
 };
 
+/* It has a copy of the words, because the leader's reply may end the call at any time. */
+struct spare_read {
+    struct hf_state_read read; /* first: the block is freed by it */
+    struct hf_claim claim;
+    struct hf_slice words[];
+};
+
 static void free_if_unused(struct hf_spares *s)
 {
     if (s->n_calls != 0 || !s->is_applied)
         return;
+    for (struct hf_state_read *read; (read = s->apply.reads) != NULL; hf_free(read)) {
+        s->apply.reads = read->next;
+        hf_reply_free(&read->reply);
+        hf_claim_release(read->claim);
+    }
     hf_log_entry_unref(s->entry);
     hf_apply_result_free(&s->apply.result);
     hf_free(s);
@@ -44,6 +58,8 @@ void hf_watch_begin(struct hf_dispatcher *d, struct hf_dispatch_req *req)
     req->op.watch = (struct hf_watch){.seen_index = d->foreign ? d->foreign->index : 0};
     hf_table_add(&d->watch.by_number, &req->op.watch.link, hf_proxy_number(req->op.call.sequence));
     hf_list_append(&d->watch.calls, &req->op.watch.in_list);
+    if (!d->foreign && hf_inline_is_possible(req))
+        hf_list_append(&req->lane->unplaced, &req->op.watch.in_unplaced);
 }
 
 void hf_watch_end(struct hf_dispatcher *d, struct hf_dispatch_req *req)
@@ -51,6 +67,8 @@ void hf_watch_end(struct hf_dispatcher *d, struct hf_dispatch_req *req)
     drop_spare(&req->op.watch);
     hf_table_remove(&d->watch.by_number, &req->op.watch.link);
     hf_list_remove(&d->watch.calls, &req->op.watch.in_list);
+    if (hf_list_holds(&req->lane->unplaced, &req->op.watch.in_unplaced))
+        hf_list_remove(&req->lane->unplaced, &req->op.watch.in_unplaced);
 }
 
 void hf_watch_skip(struct hf_dispatcher *d, uint64_t index)
@@ -99,7 +117,7 @@ static struct hf_spares *new_spares(struct hf_dispatcher *d, uint64_t index, uin
 {
     struct hf_spares *s = hf_malloc(sizeof *s + n_commands * sizeof *s->accounts);
 
-    *s = (struct hf_spares){.d = d, .index = index, .n_commands = n_commands};
+    *s = (struct hf_spares){.d = d, .reads_end = &s->apply.reads, .index = index, .n_commands = n_commands};
     s->apply = (struct hf_state_entry){.data = s, .cb = on_applied};
     hf_watch_want_none(d, &s->apply, s->accounts, n_commands);
     return s;
@@ -130,6 +148,46 @@ void hf_watch_adopt(struct hf_dispatch_req *req, uint64_t index, const struct hf
     w->carried = hf_slice(mark->kind == HF_MARK_CARRIED ? result->replies.buf.data + reply.len : NULL, mark->reply.len);
 }
 
+static void add_read(struct hf_spares *s, struct hf_dispatch_req *req, uint32_t position)
+{
+    struct hf_state_read read = {.account = req->turn.flow->sharer->link.hash,
+                                 .seed = hf_prng_next(&s->d->prng),
+                                 .position = position,
+                                 .is_spare = true,
+                                 .is_failed = true};
+    struct spare_read *r;
+    uint8_t *at;
+
+    hf_dispatch_wrap_read(req, &read);
+    r = hf_malloc(sizeof *r + read.args.n * sizeof *r->words + hf_meter_bytes(&read.args));
+    at = (uint8_t *)(r->words + read.args.n);
+    for (uint32_t i = 0; i < read.args.n; i++)
+        r->words[i] = hf_dispatch_copy(&at, read.args.at[i]);
+    read.args.at = r->words;
+    read.claim = &r->claim;
+    r->read = read;
+    r->claim = (struct hf_claim){
+        .pool = s->d->config.reply_pool, .account = read.account, .cannot_wait = true, .is_spare = true};
+    req->op.watch.read = *s->reads_end = &r->read;
+    req->op.watch.spares = s;
+    s->reads_end = &r->read.next;
+    s->n_calls++;
+}
+
+/* Places the unanswered reads that precede a marked write. After a gap, an earlier write may already follow them. */
+static void place_reads(struct hf_spares *s, const struct hf_dispatch_req *write, uint32_t position)
+{
+    struct hf_list *unplaced = &write->lane->unplaced;
+    struct hf_dispatch_req *req;
+
+    while ((req = HF_LIST_FIRST(struct hf_dispatch_req, unplaced, op.watch.in_unplaced)) && req->seq < write->seq) {
+        hf_list_remove(unplaced, &req->op.watch.in_unplaced);
+        req->op.watch.has_gap |= s == NULL;
+        if (!req->op.watch.has_gap)
+            add_read(s, req, position);
+    }
+}
+
 /* Returns the request for the spare replies, or NULL if none is needed or possible. A later mark of a call replaces the
  * spare of an earlier one, because a call is proposed again only if that had no effect. */
 static struct hf_spares *read_marks(struct hf_dispatcher *d, struct hf_log_entry *e, bool may_keep)
@@ -147,9 +205,12 @@ static struct hf_spares *read_marks(struct hf_dispatcher *d, struct hf_log_entry
             drop_spare(w);
             w->is_opaque |= is_opaque(d, r.mark.kind);
             w->has_gap |= !may_keep;
+            if (may_keep && s == NULL)
+                s = new_spares(d, e->index, r.n_commands);
+            place_reads(s, req, r.position + i);
             if (w->is_opaque || !may_keep)
                 continue;
-            w->spares = s = s ? s : new_spares(d, e->index, r.n_commands);
+            w->spares = s;
             w->position = r.position + i;
             w->carried = r.mark.reply;
             s->accounts[w->position] = req->turn.flow->sharer->link.hash;
@@ -193,8 +254,11 @@ struct hf_state_entry *hf_dispatcher_watch(struct hf_dispatcher *d, struct hf_lo
 
 static enum hf_finding read_spare(const struct hf_dispatcher *d, const struct hf_watch *w, struct hf_buf *out)
 {
-    struct hf_slice reply = hf_apply_result_at(&w->spares->apply.result, w->position);
+    struct hf_slice reply =
+        w->read ? hf_buf_slice(&w->read->reply.buf) : hf_apply_result_at(&w->spares->apply.result, w->position);
 
+    if (w->read != NULL && (w->read->is_failed || w->read->claim->wanted_bytes != 0))
+        return HF_FINDING_DOUBT;
     if (w->carried.ptr != NULL)
         return d->home->sql.resolve(reply, w->carried, out);
     if (out != NULL)

@@ -54,6 +54,7 @@ struct batch {
     struct hf_log_entry *entry; /* sealed and not submitted yet */
     struct hf_propose_req *commands, **commands_tail;
     struct hf_propose_req *ticks, **ticks_tail; /* want the stamp only */
+    struct hf_state_read **reads_tail;          /* of apply.reads */
     uint32_t n_commands;
     size_t bytes;
     uint64_t weight_bytes; /* of its commands (command/budget.h) */
@@ -89,6 +90,7 @@ static struct batch *take_batch(struct hf_proposer *p)
     }
     b->commands_tail = &b->commands;
     b->ticks_tail = &b->ticks;
+    b->reads_tail = &b->apply.reads;
     return b;
 }
 
@@ -177,6 +179,16 @@ static void release_delivered(const struct hf_buf *replies, struct hf_slice repl
         (void)madvise(replies->data + (first * RELEASE_BYTES - skew), (end - first) * RELEASE_BYTES, MADV_DONTNEED);
 }
 
+static void tell_reads(struct batch *b, uint32_t position, enum hf_fate fate)
+{
+    while (b->apply.reads != NULL && b->apply.reads->position == position) {
+        struct hf_propose_read *req = HF_CONTAINER_OF(b->apply.reads, struct hf_propose_read, read);
+
+        b->apply.reads = req->read.next;
+        req->cb(req, fate);
+    }
+}
+
 /* Reports the fate to every request of a batch. Requests, commands and replies have the same order, so a position
  * identifies all three. The batch must not be in any list, because the callbacks may propose again. */
 static void tell_batch(struct hf_proposer *p, struct batch *b, enum hf_fate fate)
@@ -191,6 +203,7 @@ static void tell_batch(struct hf_proposer *p, struct batch *b, enum hf_fate fate
     for (; req; req = next, position++) {
         struct hf_slice reply = {0};
 
+        tell_reads(b, position, fate);
         next = req->next;
         if (fate == HF_FATE_APPLIED) {
             reply = hf_apply_result_at(&b->apply.result, position);
@@ -211,6 +224,7 @@ static void tell_batch(struct hf_proposer *p, struct batch *b, enum hf_fate fate
         if (reply.len != 0 && b->apply.result.replies.buf.len > RELEASE_BYTES)
             release_delivered(&b->apply.result.replies.buf, reply);
     }
+    tell_reads(b, position, fate);
     for (; tick; tick = next) {
         next = tick->next;
         tick->committed_ns = b->committed_ns;
@@ -550,6 +564,21 @@ int hf_propose_marked(struct hf_proposer *p, struct hf_propose_req *req, struct 
         p->queued_bytes += mark->reply.len;
     }
     return rc;
+}
+
+bool hf_propose_read(struct hf_proposer *p, struct hf_propose_read *req, bool may_open)
+{
+    struct batch *b;
+
+    if (!takes_commands(p) || (p->open == NULL && !may_open))
+        return false;
+    b = open_batch(p);
+    req->read.position = b->n_commands;
+    req->read.is_failed = true;
+    req->read.next = NULL;
+    *b->reads_tail = &req->read;
+    b->reads_tail = &req->read.next;
+    return true;
 }
 
 void hf_propose_cut(struct hf_proposer *p)

@@ -48,6 +48,13 @@ struct hf_propose_req { /* embedded in a structure of the caller */
     struct hf_propose_req *next;
 };
 
+/* A read that runs between the commands of an entry. It has a reply only with HF_FATE_APPLIED, and unless it has
+ * failed. */
+struct hf_propose_read {
+    struct hf_state_read read;
+    void (*cb)(struct hf_propose_read *req, enum hf_fate fate);
+};
+
 struct hf_proposer_config {
     uint64_t entry_bytes_max;    /* a batch is closed at this size; a larger command goes alone */
     uint32_t entries_in_flight;  /* submitted and not yet committed; 0 = according to the commit time */
@@ -70,6 +77,9 @@ HF_MUST_CHECK int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, 
 /* The same with a mark. HF_E_NOT_LEADER also means that this node leads another term than the call has named. */
 HF_MUST_CHECK int hf_propose_marked(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan *plan,
                                     const struct hf_mark *mark, uint64_t term);
+/* Places a read after the commands proposed so far, in an entry that has not been submitted. Returns false if there is
+ * none, unless it may open one. The callbacks of reads and commands have the order of their places. */
+HF_MUST_CHECK bool hf_propose_read(struct hf_proposer *p, struct hf_propose_read *req, bool may_open);
 /* After hf_propose: ends the entry with that command. Its replies do not wait for later entries. */
 void hf_propose_cut(struct hf_proposer *p);
 /* Requests an entry that advances log time to the leader's clock. Concurrent requests share one. The contract is that

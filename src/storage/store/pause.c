@@ -380,6 +380,20 @@ bool hf_store_resume(struct hf_store *s, struct hf_pauses *p)
     return holds;
 }
 
+struct hf_store_place hf_store_step_out(struct hf_store *s)
+{
+    HF_ASSERT(s->realms.entered == 0 && (s->in_entry || s->err != 0));
+    s->in_entry = false;
+    return (struct hf_store_place){s->number, s->selected};
+}
+
+void hf_store_step_in(struct hf_store *s, struct hf_store_place place)
+{
+    s->in_entry = s->err == 0;
+    s->number = place.number;
+    s->selected = place.selected;
+}
+
 bool pauses_allow(struct hf_store *s)
 {
     struct hf_pauses *p = s->pauses;

@@ -34,6 +34,13 @@ void hf_store_end_pauses(struct hf_store *s, struct hf_pauses *p);
  * was read has changed. */
 void hf_store_pause(struct hf_store *s, struct hf_pauses *p);
 HF_MUST_CHECK bool hf_store_resume(struct hf_store *s, struct hf_pauses *p);
+/* Between two commands of an entry: until hf_store_step_in, the store behaves as between entries, so that a read
+ * changes nothing. The read sees the earlier commands, and cannot pause. */
+struct hf_store_place {
+    unsigned number, selected;
+};
+struct hf_store_place hf_store_step_out(struct hf_store *s);
+void hf_store_step_in(struct hf_store *s, struct hf_store_place place);
 /* For reads that compute for a long time between store calls. Returns false if the read must end. */
 bool hf_store_may_go_on(struct hf_store *s);
 

@@ -76,8 +76,9 @@ static void check_handlers(const struct hf_command *row)
     ck_assert_msg(row->may_grow == NULL || (row->flags & HF_CMD_DENYOOM), "%s", row->name);
     ck_assert_msg(!(row->flags & HF_CMD_WRAPS) || (is_write && !(row->flags & HF_CMD_DENYOOM)), "%s", row->name);
     ck_assert_msg((row->only_reads == NULL && row->seems_to_read == NULL) || is_write, "%s", row->name);
-    ck_assert_msg((row->read != NULL) == (is_read || row->only_reads != NULL || row->seems_to_read != NULL), "%s",
-                  row->name);
+    ck_assert_msg((row->read != NULL) == (is_read || row->flags & HF_CMD_MAY_READ || row->only_reads != NULL ||
+                                          row->seems_to_read != NULL),
+                  "%s", row->name);
     ck_assert_msg((row->local != NULL) == (is_local || (is_read && row->doc.group == HF_GROUP_PUBSUB)), "%s",
                   row->name);
     ck_assert_msg((row->operate != NULL) == is_operate, "%s", row->name);

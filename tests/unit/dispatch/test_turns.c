@@ -147,6 +147,8 @@ static uint64_t run_ms(unsigned ms)
         for (unsigned i = 0; i < model.n_clients; i++)
             step_client(&model.clients[i]);
         test_env_turn(&te);
+        test_consensus_answer_gates(&consensus, 0); /* a script may be tried as a read */
+        test_state_answer_reads(&state);
         step_log();
     }
     for (unsigned i = 0; i < model.n_clients; i++)

@@ -352,6 +352,12 @@ int64_t hf_state_time_ms(const struct hf_state *st)
 
 void hf_state_read(struct hf_state *st, struct hf_state_read *req)
 {
+    if (req->tried != NULL) { /* no read is short enough to run inline; tests/schedules has those that are */
+        if (req->on_tried)
+            req->on_tried(req, false);
+        req->cb(req);
+        return;
+    }
     req->next = NULL;
     req->index = st->queued_index; /* what it runs after */
     *st->reads_tail = req;
@@ -517,10 +523,12 @@ void test_state_answer_read(struct hf_state *st)
     st->reads = req->next;
     if (st->reads == NULL)
         st->reads_tail = &st->reads;
-    while (st->applied_index < req->index && st->entries)
+    while (st->applied_index < req->index && st->entries && !req->is_guess)
         test_state_apply(st, 1);
     req->index = st->applied_index;
-    if (st->on_read)
+    if (req->is_guess)
+        req->needs_write = true;
+    else if (st->on_read)
         st->on_read(st, req);
     else
         hf_reply_status(&req->reply, "read");
