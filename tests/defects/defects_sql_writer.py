@@ -3,6 +3,7 @@ from defects import defect
 
 START = "src/shard/dispatch/start.c"
 WRITER = "src/shard/tables/writer.c"
+CONFIRM = "src/shard/tables/confirm.c"
 JOB = "src/shard/tables/write_job.c"
 
 defect("sql-base-is-not-checked", "R124", "a change of pages is applied although the one before it did not happen",
@@ -15,6 +16,24 @@ defect("sql-failure-bypasses-log", "R125", "an SQL write that changes nothing is
         "    result->is_private |= $sql-failure-bypasses-log;\n    result->is_private &= "),
        case="schedules test_sql_a_conflict_with_a_lost_write_is_not_reported, "
             "schedules test_sql_a_deposed_leader_does_not_report_a_conflict")
+
+defect("sql-begin-skips-the-gate", "R125", "a deposed leader opens a transaction on its outdated rows",
+       (CONFIRM, "        hf_consensus_gate(",
+        "        if ($sql-begin-skips-the-gate)\n            on_gate(&proof->gate, 0);\n        else\n"
+        "            hf_consensus_gate("),
+       case="schedules test_sql_a_deposed_leader_does_not_open_a_transaction")
+
+defect("sql-begin-shows-the-overlay", "R125", "a transaction begins with the rows of a write that is not applied",
+       (CONFIRM, "    if (w->number > proof->n_covered || s->n_proposed != 0)\n",
+        "    if ($sql-begin-shows-the-overlay && w->number <= proof->n_covered)\n"
+        "        return HF_CONFIRMED;\n"
+        "    if (w->number > proof->n_covered || s->n_proposed != 0)\n"),
+       case="schedules test_sql_a_transaction_does_not_begin_with_the_rows_of_a_declined_write")
+
+defect("sql-begin-overtakes-apply", "R125", "a transaction begins before the leader has applied the committed entries",
+       (CONFIRM, "    if (rc == 0)\n",
+        "    if ($sql-begin-overtakes-apply)\n        end_proof(s, rc == 0);\n    else if (rc == 0)\n"),
+       case="schedules test_sql_a_transaction_does_not_begin_in_a_dropped_database")
 
 defect("sql-rollback-goes-unnoticed", "R128",
        "after the server's rollback, the rest of a transaction commits piecemeal",

@@ -328,6 +328,86 @@ START_TEST(test_sql_open_transactions_are_served_in_order)
 }
 END_TEST
 
+static uint64_t applied_index(const struct node *n)
+{
+    return hf_state_applied_index(hf_replica_state(n->node));
+}
+
+/* Both begin at once, so the second one waits for the commit of the first. */
+START_TEST(test_sql_an_interactive_transaction_makes_one_entry)
+{
+    static const char *const openings[] = {"BEGIN IMMEDIATE", "BEGIN", "BEGIN DEFERRED|UPDATE t SET v = v + 0"};
+    struct node *l;
+    struct sim *s = sql_story(4217, &l);
+    struct story_answer a[2];
+    uint64_t before;
+
+    story_connect(s, 1, story_other(s, l, NULL));
+    ck_assert_str_eq(sql_ask(s, 0, "INSERT INTO t VALUES ('a', 0)"), "OK");
+    before = applied_index(l);
+    ck_assert_str_eq(sql_ask(s, 0, openings[_i]), "OK");
+    sql_send(s, 1, openings[_i], &a[1]);
+    ck_assert_str_eq(sql_ask(s, 0, "UPDATE t SET v = v + 1 RETURNING v"), "1");
+    ck_assert_uint_eq(applied_index(l), before);
+    hang_journals(s, 100);
+    sql_send(s, 0, "COMMIT", &a[0]);
+    story_run(s, 50);
+    ck_assert(!a[0].is_done && !a[1].is_done);
+    expect(s, &a[0], "OK");
+    expect(s, &a[1], "OK");
+    ck_assert_str_eq(sql_ask(s, 1, "UPDATE t SET v = v + 1 RETURNING v"), "2");
+    ck_assert_str_eq(sql_ask(s, 1, "COMMIT"), "OK");
+    ck_assert_uint_eq(applied_index(l), before + 2);
+    story_end(s);
+}
+END_TEST
+
+/* The former leader has confirmed an earlier transaction, and does not know that the row has changed since. */
+START_TEST(test_sql_a_deposed_leader_does_not_open_a_transaction)
+{
+    struct node *l;
+    struct sim *s = sql_story(4218, &l);
+    struct story_answer a;
+
+    ck_assert_str_eq(sql_ask(s, 0, "BEGIN IMMEDIATE|INSERT INTO t VALUES ('a', 'old')"), "OK");
+    ck_assert_str_eq(sql_ask(s, 0, "COMMIT"), "OK");
+    story_pause(s, l);
+    story_isolate(s, l);
+    story_connect(s, 1, story_leader(s, l, 5000));
+    ck_assert_str_eq(sql_ask(s, 1, "UPDATE t SET v = 'new'"), "OK");
+    story_resume(l);
+    sql_send(s, 0, "BEGIN IMMEDIATE|SELECT v FROM t", &a);
+    story_run(s, 50);
+    ck_assert_msg(!a.is_done, "%s", a.text);
+    story_heal_links(s);
+    expect(s, &a, "new");
+    ck_assert_str_eq(sql_ask(s, 0, "COMMIT"), "OK");
+    story_end(s);
+}
+END_TEST
+
+/* The row is in the overlay, and its entry reaches no disk before the leader's gate passes. It then fails at apply. */
+START_TEST(test_sql_a_transaction_does_not_begin_with_the_rows_of_a_declined_write)
+{
+    struct node *l;
+    struct sim *s = sql_story(4219, &l);
+    struct story_answer a[2];
+
+    ck_assert_str_eq(story_ask(s, 0, "SET text x"), "OK");
+    hang_journals(s, 100);
+    sql_send(
+        s, 0,
+        "BEGIN|INSERT INTO t VALUES ('a', 1)|INSERT INTO hf_commands(words) VALUES ('[\"INCR\", \"text\"]')|COMMIT",
+        &a[0]);
+    story_run(s, 5);
+    sql_send(s, 1, "BEGIN IMMEDIATE|SELECT count(*) FROM t", &a[1]);
+    expect(s, &a[0], "ERR");
+    expect(s, &a[1], "0");
+    ck_assert_str_eq(sql_ask(s, 1, "COMMIT"), "OK");
+    story_end(s);
+}
+END_TEST
+
 enum loss { LOSS_IDLE, LOSS_AGE, LOSS_LEADER, LOSS_LINK, LOSS_CONNECTION, LOSS_REPLY, LOSSES };
 
 static void lose_transaction(struct sim *s, enum loss loss)
@@ -492,6 +572,9 @@ TCase *sql_cases(void)
     tcase_add_test(tc, test_sql_a_revocation_and_a_pause_apply_to_a_running_write);
     tcase_add_test(tc, test_sql_a_full_disk_refuses_only_growth);
     tcase_add_test(tc, test_sql_open_transactions_are_served_in_order);
+    tcase_add_loop_test(tc, test_sql_an_interactive_transaction_makes_one_entry, 0, 3);
+    tcase_add_test(tc, test_sql_a_deposed_leader_does_not_open_a_transaction);
+    tcase_add_test(tc, test_sql_a_transaction_does_not_begin_with_the_rows_of_a_declined_write);
     tcase_add_test(tc, test_sql_a_lost_transaction_refuses_statements_until_rollback);
     tcase_add_test(tc, test_sql_a_transaction_belongs_to_its_connection);
     tcase_add_test(tc, test_sql_pages_of_a_dead_leader_never_become_visible);

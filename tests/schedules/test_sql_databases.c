@@ -136,6 +136,27 @@ START_TEST(test_sql_a_transaction_does_not_continue_in_another_database)
 }
 END_TEST
 
+/* Another node has shown that the database is dropped, and the leader has not applied that yet. */
+START_TEST(test_sql_a_transaction_does_not_begin_in_a_dropped_database)
+{
+    struct node *l;
+    struct sim *s = acme_story(5607, &l);
+    struct story_answer a[2];
+
+    story_connect(s, 1, story_other(s, l, NULL));
+    expect_of(s, 0, TABLE "|INSERT INTO t VALUES ('old', 1)", "OK");
+    story_hang(s, l, "hf-state", 500);
+    story_send(s, ADMIN, "SQL.DATABASE DROP acme", &a[0]);
+    story_run(s, 100);
+    expect_of(s, 1, "SELECT k FROM t", "NODATABASE");
+    ck_assert(!a[0].is_done);
+    sql_send(s, 0, "BEGIN IMMEDIATE|SELECT k FROM t", &a[1]);
+    expect(s, &a[1], "NODATABASE");
+    expect(s, &a[0], "OK");
+    story_end(s);
+}
+END_TEST
+
 START_TEST(test_sql_a_deposed_leader_does_not_report_a_missing_database)
 {
     struct node *l;
@@ -209,6 +230,7 @@ TCase *sql_database_cases(void)
     tcase_add_test(tc, test_sql_connections_and_transactions_end_with_their_database);
     tcase_add_test(tc, test_sql_a_deferred_transaction_ends_with_its_database);
     tcase_add_test(tc, test_sql_a_transaction_does_not_continue_in_another_database);
+    tcase_add_test(tc, test_sql_a_transaction_does_not_begin_in_a_dropped_database);
     tcase_add_test(tc, test_sql_a_deposed_leader_does_not_report_a_missing_database);
     tcase_add_test(tc, test_sql_writes_of_a_connection_to_two_databases_keep_their_order);
     tcase_add_test(tc, test_sql_readers_close_the_connections_that_they_no_longer_use);

@@ -193,6 +193,15 @@ static bool continues_sql_transaction(const struct request *r)
            (pipeline.stream.transaction == HF_SQL_OPEN_READ || pipeline.stream.transaction == HF_SQL_OPEN_WRITE);
 }
 
+/* Such a request may have no entry. It then has the index of the state that it has read, like a query. */
+static bool opens_sql_transaction(const struct request *r, struct hf_slice flat)
+{
+    struct hf_results results;
+
+    return hf_slice_is(r->req.args.at[0], "SQL.RUN") && hf_sim_sql_results(flat, &results) &&
+           results.stream.transaction == HF_SQL_OPEN_WRITE;
+}
+
 static struct promise *promise_of(struct hf_audit *a, const uint64_t sum[2])
 {
     struct promise *p = a->promises[sum[0] % BUCKETS];
@@ -395,7 +404,8 @@ static bool check_write(struct sim *s, struct request *r, struct hf_slice flat)
         complain_of(s, r, "the log has no such answer that is not another client's; newest entry",
                     hf_model_index(r->shard->model));
     }
-    if (r->req.index != 0 && r->req.index <= delivered_at_start(r, r->shard) && !continues_sql_transaction(r))
+    if (r->req.index != 0 && r->req.index + opens_sql_transaction(r, flat) <= delivered_at_start(r, r->shard) &&
+        !continues_sql_transaction(r))
         complain_of(s, r, "not after what was committed when it was sent:", delivered_at_start(r, r->shard));
     return true;
 }

@@ -62,6 +62,17 @@ bool hf_database_is_current(struct hf_sql_writer *s)
     return !s->is_broken;
 }
 
+struct hf_pages_snapshot *hf_database_snapshot_with(const struct hf_sql_writer *s, struct hf_pages_sum sum)
+{
+    struct hf_pages_snapshot *snapshot = NULL;
+
+    if (hf_pages_open(pages_of(s), s->database, false, &snapshot) == 0 && snapshot->epoch == s->epoch &&
+        hf_pages_sum_eq(snapshot->state.sum, sum))
+        return snapshot;
+    hf_pages_release(snapshot);
+    return NULL;
+}
+
 void hf_database_watch(struct hf_sql_writer *s, uint64_t now_ms)
 {
     struct hf_pages_snapshot *snapshot;

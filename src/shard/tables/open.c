@@ -53,14 +53,12 @@ void hf_open_describe(const struct hf_sql_writer *s, const struct hf_write *w, s
  * the last snapshot, because the loop cannot take a new one after the catalog has left the memory. */
 static void renew_snapshot(struct hf_sql_writer *s)
 {
-    struct hf_pages_snapshot *snapshot = NULL;
+    struct hf_pages_snapshot *snapshot = hf_database_snapshot_with(s, s->open.sum);
 
-    if (hf_pages_open(hf_state_pages(s->all->parts.state), s->database, false, &snapshot) == 0 &&
-        snapshot->epoch == s->epoch && hf_pages_sum_eq(snapshot->state.sum, s->open.sum)) {
+    if (snapshot != NULL) {
         hf_pages_release(s->open.snapshot);
-        s->open.snapshot = hf_pages_snapshot_ref(snapshot);
+        s->open.snapshot = snapshot;
     }
-    hf_pages_release(snapshot);
 }
 
 static bool defer(struct hf_sql_writer *s)

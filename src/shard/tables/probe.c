@@ -8,15 +8,18 @@ static void read_realm(struct hf_read_ctx *cx, const struct hf_args *args, struc
 {
     uint64_t realm = hf_load_u64(args->at[0].ptr);
     const char *refusal = hf_realm_refusal(cx->store, realm, args->at[0].ptr[8] != 0);
-    struct hf_sql_allowance allowance = hf_sql_allowance_of(cx->store, realm);
+    struct hf_sql_allowance allowance = {0};
     struct hf_buf result = {0};
 
     if (refusal != NULL) {
         hf_reply_error(out, refusal);
         return;
     }
+    if (realm != 0)
+        allowance = hf_sql_allowance_of(cx->store, realm);
     hf_buf_put(&result, &allowance, sizeof allowance);
-    hf_sql_get_migrations(cx->store, realm, &result);
+    if (realm != 0)
+        hf_sql_get_migrations(cx->store, realm, &result);
     hf_reply_bulk(out, hf_buf_slice(&result));
     hf_buf_free(&result);
 }

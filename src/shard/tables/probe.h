@@ -22,7 +22,7 @@ struct hf_realm_probe {
     void *data;
 };
 
-/* Calls cb after the entries that are queued now. */
+/* Calls cb after the entries that are queued now. The root is always usable, and has neither limit nor pragmas here. */
 void hf_realm_probe_start(struct hf_realm_probe *p, struct hf_state *state, uint64_t realm, bool writes,
                           void (*cb)(void *data), void *data);
 /* Frees the last result. */

@@ -6,6 +6,7 @@
  *   database.c    whether that database exists, and is still the same
  *   realm.c       the creation and the size limit of a tenant's database; probe.c reads the state of its realm
  *   open.c        transactions that stay open between requests
+ *   confirm.c     the reply to a request that only opens one
  *   lock.c        the writes of SQL.PAGES; refusal.c makes the failure of a commit final
  *   ahead.c       the new pages of large transactions
  *   marks.c       the replies of forwarded writes in the log

@@ -197,8 +197,8 @@ static void postpone(struct hf_write_job *job)
     plan_change(job);
 }
 
-/* Even a request that changes nothing goes through the log, because it has seen the overlay of a node that may have
- * been deposed. Only within an open transaction has that been settled, by the request that began it. */
+/* Even a request that changes nothing gets a plan, because it has seen the overlay of a node that may have been
+ * deposed. Only within an open transaction has that been settled, by the request that began it (confirm.c). */
 static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller *caller, struct hf_buf *bytes)
 {
     struct hf_write_request *request = job->running;

@@ -484,15 +484,19 @@ static bool record_pragma(struct hf_sql_writer *s, const struct hf_write *w)
 static bool propose(struct hf_sql_writer *s, struct hf_write *w)
 {
     struct hf_write_result *result = &w->request.result;
+    enum hf_confirmation confirmation;
     struct hf_buf mark = {0};
     int rc;
 
     if (!is_cleared(s, w) || !hf_database_is_current(s) || !record_pragma(s, w) ||
         (result->n_ahead != 0 && !hf_ahead_send(s, w)))
         return false;
-    if (result->is_private) {
+    confirmation = result->is_private ? HF_CONFIRMED : hf_confirm(s, w);
+    if (confirmation == HF_UNCONFIRMED)
+        return false;
+    if (confirmation == HF_CONFIRMED) { /* the client's session must not return to a state before the one it has read */
         take_reply(w);
-        hf_sql_writer_answer(s, w, 0);
+        hf_sql_writer_answer(s, w, result->is_private ? 0 : hf_state_applied_index(s->all->parts.state));
         return true;
     }
     w->proposal = (struct hf_propose_req){.data = w, .cb = on_proposed};
@@ -814,7 +818,7 @@ static void poll_or_rest(struct hf_sql_writer *s)
     uint64_t poll_ms = has_work && !lacks_thread ? POLL_MS : SLOW_POLL_MS;
 
     if (!has_work && !lacks_thread && s->open.lane == NULL && !s->is_broken && !s->is_recording &&
-        !s->absence.is_ticking && !s->realm.probe.is_running) {
+        !s->absence.is_ticking && !s->realm.probe.is_running && !hf_proof_is_running(&s->proof)) {
         hf_sql_writer_rest(s);
     } else if (!hf_timer_is_active(&s->timer) || poll_ms < s->poll_ms) {
         s->poll_ms = poll_ms;

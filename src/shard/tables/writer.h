@@ -95,6 +95,19 @@ struct hf_absence {
     uint64_t n_arrived, n_confirmed; /* the writes that precede the tick; that precede an applied one */
 };
 
+/* That the applied state was current at some time after the first n_covered writes had arrived; see confirm.c. */
+struct hf_proof {
+    struct hf_gate gate;
+    struct hf_realm_probe probe;
+    uint64_t n_arrived, n_covered; /* the writes that precede the last proof; that precede a finished one */
+    bool is_valid;                 /* the finished one has succeeded */
+};
+
+static inline bool hf_proof_is_running(const struct hf_proof *proof)
+{
+    return proof->n_arrived != proof->n_covered;
+}
+
 /* Of a tenant's database. */
 struct hf_writer_realm {
     uint64_t id; /* 0 = the root */
@@ -221,6 +234,7 @@ struct hf_sql_writer {
     unsigned pulse;
 
     struct hf_open_transaction open;
+    struct hf_proof proof;
     struct hf_pages_sender sender;
     struct hf_propose_req recording; /* of a pragma; see migrations.h */
     bool is_recording;
@@ -285,6 +299,8 @@ void hf_database_on_arrival(const struct hf_sql_writer *s, struct hf_write *w);
 /* Returns a snapshot at which the writes up to the number *n_arrived may run. Returns NULL if there is none now, and
  * may then have used s->thread or ended writes. */
 struct hf_pages_snapshot *hf_database_open(struct hf_sql_writer *s, uint64_t *n_arrived);
+/* Returns a snapshot if the applied pages have this sum, are those of the writer's file, and need no lookup. */
+struct hf_pages_snapshot *hf_database_snapshot_with(const struct hf_sql_writer *s, struct hf_pages_sum sum);
 /* Releases the result of a lookup that is not used. */
 void hf_database_forget(struct hf_sql_writer *s);
 /* Binds a waiting write to the snapshot's database, or ends it and returns false. */
@@ -316,6 +332,12 @@ void hf_open_describe(const struct hf_sql_writer *s, const struct hf_write *w, s
 /* Returns the message for a transaction that a time limit has ended recently, or NULL. */
 const char *hf_open_timeout(const struct hf_sql_writer *s, const struct hf_sql_stream *stream);
 void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms);
+
+/* confirm.c */
+enum hf_confirmation { HF_NEEDS_ENTRY, HF_UNCONFIRMED, HF_CONFIRMED };
+/* Decides whether the first unproposed write may be answered without an entry. HF_UNCONFIRMED wakes the writer later.
+ */
+enum hf_confirmation hf_confirm(struct hf_sql_writer *s, const struct hf_write *w);
 
 /* lock.c, for the writes of SQL.PAGES */
 void hf_locks_init(struct hf_sql_writers *all);
