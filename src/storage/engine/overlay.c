@@ -3,7 +3,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/table.h"
 #include "store/page_set.h"
 
 #define LAYER_PAGES_MAX 1024u /* in memory, before the change is taken */
@@ -605,41 +604,42 @@ static int take_reused(struct overlay *o, struct comparison *c)
     return 0;
 }
 
+/* Consecutive changes with the same sum share one, because they would all be in one bucket. */
 struct conditional {
-    uint64_t change;
+    struct hf_table_link link;
+    struct hf_list_node in_order;
+    uint64_t first, last;
     struct hf_pages_sum before;
 };
 
-static struct conditional conditional_at(const struct overlay *o, size_t at)
+static void drop_conditional(struct overlay *o, struct conditional *c)
 {
-    struct conditional c;
-
-    memcpy(&c, o->conditionals.data + at, sizeof c);
-    return c;
-}
-
-/* Returns the bytes of those up to this change. */
-static size_t conditionals_up_to(const struct overlay *o, uint64_t change)
-{
-    size_t at = 0;
-
-    while (at < o->conditionals.len && conditional_at(o, at).change <= change)
-        at += sizeof(struct conditional);
-    return at;
+    hf_table_remove(&o->by_sum, &c->link);
+    hf_list_remove(&o->conditionals, &c->in_order);
+    hf_free(c);
+    if (o->by_sum.n == 0)
+        hf_table_free(&o->by_sum);
 }
 
 void overlay_note_conditional(struct overlay *o, const struct hf_engine_change *change)
 {
-    struct conditional c = {change->number, change->pages.before};
+    struct conditional *c = HF_LIST_LAST(struct conditional, &o->conditionals, in_order);
 
-    hf_buf_put(&o->conditionals, &c, sizeof c);
+    if (c == NULL || !hf_pages_sum_eq(c->before, change->pages.before)) {
+        c = hf_malloc(sizeof *c);
+        *c = (struct conditional){.first = change->number, .before = change->pages.before};
+        hf_list_append(&o->conditionals, &c->in_order);
+        hf_table_add(&o->by_sum, &c->link, c->before.half[0]);
+    }
+    c->last = change->number;
 }
 
 /* Each commit increments the change counter, so only pages that were chosen for their hash repeat a sum. */
 static bool repeats_sum(const struct overlay *o, const struct hf_pages_change *change)
 {
-    for (size_t at = 0; at < o->conditionals.len; at += sizeof(struct conditional))
-        if (hf_pages_sum_eq(change->after.sum, conditional_at(o, at).before))
+    for (const struct conditional *c = hf_table_find(&o->by_sum, change->after.sum.half[0]); c != NULL;
+         c = hf_table_find_next(&c->link))
+        if (hf_pages_sum_eq(change->after.sum, c->before))
             return true;
     return hf_pages_sum_eq(change->after.sum, change->before) ||
            hf_pages_sum_eq(change->after.sum, o->source.state.sum);
@@ -689,26 +689,28 @@ void overlay_seal(struct overlay *o)
 
 void overlay_rewind(struct overlay *o, uint64_t number)
 {
+    struct conditional *c;
+
     overlay_rollback(o);
     forget_free_leaves(o);
     while (o->layers != NULL && o->layers->change > number)
         o->layers = drop_layer(o, o->layers);
-    o->conditionals.len = conditionals_up_to(o, number);
-    if (number == 0) {
-        hf_buf_free(&o->conditionals);
+    while ((c = HF_LIST_LAST(struct conditional, &o->conditionals, in_order)) != NULL && c->first > number)
+        drop_conditional(o, c);
+    if (number == 0)
         o->has_first = false;
-    }
 }
 
 void overlay_use(struct overlay *o, const struct hf_engine_source *source, uint64_t applied)
 {
     struct layer **link = &o->layers, *oldest = NULL;
+    struct conditional *c;
 
     if (!hf_pages_sum_eq(source->state.sum, o->source.state.sum))
         o->has_first = false;
     o->source = *source;
-    if (o->conditionals.len != 0)
-        hf_buf_consume(&o->conditionals, conditionals_up_to(o, applied));
+    while ((c = HF_LIST_FIRST(struct conditional, &o->conditionals, in_order)) != NULL && c->last <= applied)
+        drop_conditional(o, c);
     while (*link != NULL && (*link)->change > applied) {
         oldest = *link;
         link = &oldest->below;

@@ -8,6 +8,8 @@
 #ifndef HF_ENGINE_OVERLAY_H
 #define HF_ENGINE_OVERLAY_H
 
+#include "base/list.h"
+#include "base/table.h"
 #include "engine/engine.h"
 #include "engine/format.h"
 #include "engine/temp.h"
@@ -26,7 +28,8 @@ struct overlay {
     bool has_first;       /* `first` is page 1 of the source */
     bool is_large;        /* the next change is, so `free_leaves` has those of the base */
     struct hf_buf free_leaves;
-    struct hf_buf conditionals;                /* the unapplied changes of overlay_note_conditional, the oldest first */
+    struct hf_list conditionals;               /* the unapplied changes of overlay_note_conditional, the oldest first */
+    struct hf_table by_sum;                    /* the same, by the sum before them */
     const struct hf_engine_observer *observer; /* of overlay_take, or NULL */
     uint8_t first[HF_PAGE_BYTES];
     uint8_t scratch[2][HF_PAGE_BYTES];
