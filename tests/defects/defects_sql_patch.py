@@ -105,6 +105,16 @@ defect("forged-object-is-stored", "R709", "a commit stores an object that no sta
         "    return $forged-object-is-stored || o == NULL || patch_refuse("),
        case="test_engine a_forbidden_schema_is_refused")
 
+ADDED = "src/storage/engine/patch_added.c"
+
+defect("unknown-schema-is-trusted", "R709", "only the new objects are loaded, although the others have never been",
+       (ADDED, "e->patch.schema_bytes != 0 &&", "(e->patch.schema_bytes != 0 || $unknown-schema-is-trusted) &&"),
+       case="test_engine an_addition_does_not_hide_an_unreadable_schema")
+
+defect("schema-pages-are-not-visited", "R709", "SQLite sees only the new objects, and not the pages that hold them",
+       (ADDED, "has_rows(e->db, n_rows) &&", "(has_rows(e->db, n_rows) || $schema-pages-are-not-visited) &&"),
+       case="test_engine sqlite_checks_the_pages_of_the_schema_after_an_addition")
+
 defect("commit-cuts-off-too-much", "R710", "a client's commit cuts off more pages than apply accepts in one change",
        (PATCH, "n_before - n_pages, CUT_PAGES_MAX)",
         "n_before - n_pages, $commit-cuts-off-too-much ? UINT32_MAX : CUT_PAGES_MAX)"),

@@ -31,8 +31,23 @@ static bool is_same(struct hf_slice a, struct hf_slice b)
     return a.len == b.len && n == a.len;
 }
 
+/* Each change of the schema searches all its texts, and this is far cheaper than finding their tokens. */
+static bool has_letters(struct hf_slice sql, const char *word)
+{
+    size_t n = strlen(word);
+
+    for (size_t at = 0; at + n <= sql.len; at++)
+        if ((sql.ptr[at] | 0x20) == word[0] && (sql.ptr[at + 1] | 0x20) == word[1] &&
+            (at + n == sql.len || !hf_sql_is_word_byte(sql.ptr[at + n])))
+            return true;
+    return false;
+}
+
+/* The word has at least two letters, in lower case. */
 static bool has_word(struct hf_slice sql, const char *word)
 {
+    if (!has_letters(sql, word))
+        return false;
     while (sql.len != 0)
         if (hf_slice_is(hf_sql_token(&sql), word))
             return true;

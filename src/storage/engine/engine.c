@@ -264,7 +264,7 @@ static int parse_within_limits(struct hf_engine *e)
     struct parsing parsing = {e->db, SQLITE_INTERRUPT};
     struct hf_guard_memory memory;
 
-    if (objects_are_malformed(&e->overlay)) {
+    if (e->vfs.first_page == NULL && objects_are_malformed(&e->overlay)) {
         e->vfs.message = "the schema of the database is malformed; restore, replace or drop the database";
         e->vfs.lacks_space = false;
         return e->vfs.error = SQLITE_CORRUPT;
@@ -518,7 +518,7 @@ int hf_engine_take(struct hf_engine *e, struct hf_engine_change *out)
     empty(&e->taken_commands);
     e->overlay.is_readable = true;
     err = e->indexes.is_spoiled ? HF_E_IO : overlay_take(&e->overlay, !e->caller.is_nested, &e->diffs, out);
-    if (err == 0 && out->changes_schema && append_schema(e) != SQLITE_OK)
+    if (err == 0 && out->changes_schema && !e->patch.is_partly_loaded && append_schema(e) != SQLITE_OK)
         err = e->overlay.source_err != 0 ? e->overlay.source_err : HF_E_IO;
     e->overlay.is_readable = false;
     e->overlay.source_err = 0;
@@ -578,7 +578,9 @@ void hf_engine_rewind(struct hf_engine *e, uint64_t mark)
         connection_end(e);
     commands_drop(e->commands);
     hf_summary_clear(&e->committed_summary);
-    e->patch.is_untaken = false;
+    if (e->patch.is_untaken)
+        e->patch.schema_pages.len = 0;
+    e->patch.is_untaken = e->patch.is_partly_loaded = false;
     e->vfs.is_cache_stale = true;
     overlay_rewind(&e->overlay, mark);
 }

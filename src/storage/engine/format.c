@@ -182,6 +182,40 @@ bool hf_schema_record_parse(struct hf_slice payload, struct schema_record *out)
     return !types.failed && !values.failed && (type <= INTEGER_MAX || type == ZERO) && root <= UINT32_MAX;
 }
 
+static void store_offset(uint8_t *at, size_t offset)
+{
+    at[0] = (uint8_t)(offset >> 8);
+    at[1] = (uint8_t)offset;
+}
+
+/* SQLite accepts varints with leading zeros, so the size and the rowid always take two bytes. The rows are renumbered.
+ */
+bool btree_make_schema_page(const uint8_t *header, struct hf_slice rows, uint8_t *out)
+{
+    size_t pointer_at = FILE_HEADER_BYTES + LEAF_HEADER_BYTES, cell_at = HF_PAGE_BYTES, n = 0;
+
+    memset(out, 0, HF_PAGE_BYTES);
+    memcpy(out, header, FILE_HEADER_BYTES);
+    for (struct hf_reader in = hf_reader(rows); hf_reader_left(&in) != 0; pointer_at += 2) {
+        struct hf_slice payload;
+
+        (void)hf_read_u64(&in);
+        payload = hf_read_slice(&in);
+        if (payload.len == 0 || pointer_at + 2 + 4 + payload.len > cell_at)
+            return false;
+        cell_at -= 4 + payload.len;
+        n++;
+        store_offset(out + pointer_at, cell_at);
+        store_offset(out + cell_at, 0x8000 | (payload.len >> 7) << 8 | (payload.len & 0x7f));
+        store_offset(out + cell_at + 2, 0x8000 | (n >> 7) << 8 | (n & 0x7f));
+        memcpy(out + cell_at + 4, payload.ptr, payload.len);
+    }
+    out[FILE_HEADER_BYTES] = TABLE_LEAF;
+    store_offset(out + FILE_HEADER_BYTES + CELL_COUNT_AT, n);
+    store_offset(out + FILE_HEADER_BYTES + CONTENT_AT, cell_at);
+    return true;
+}
+
 static bool walk_row(struct schema_walk *w, const uint8_t *leaf, const struct btree_cell *cell)
 {
     uint32_t number = load_number(leaf + cell->overflow_at);

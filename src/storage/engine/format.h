@@ -83,6 +83,9 @@ bool btree_cell(const struct btree_page *p, uint32_t i, struct btree_cell *out);
 bool btree_copy_used(const struct btree_page *p, uint8_t *out);
 bool btree_schema_row(const struct btree_page *p, const struct btree_cell *cell, struct schema_row *out);
 bool hf_schema_record_parse(struct hf_slice payload, struct schema_record *out);
+/* Makes a page 1 with this file header and these rows, which have the form of schema_walk.keep. Returns false if they
+ * do not fit. */
+bool btree_make_schema_page(const uint8_t *header, struct hf_slice rows, uint8_t *out);
 /* Reads all rows of sqlite_schema. */
 bool hf_schema_walk(struct schema_walk *w);
 

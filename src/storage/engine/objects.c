@@ -8,6 +8,8 @@
 #include <sqlite3.h>
 #include <stdlib.h>
 
+#define ADDED_MAX 64u /* more rarely fit into one page */
+
 struct walk {
     struct overlay *o;
     bool is_base;
@@ -114,36 +116,94 @@ static int compare(const void *left, const void *right)
     return order != 0 ? order : (a->name.len > b->name.len) - (a->name.len < b->name.len);
 }
 
-/* The guard identifies a table by its name and by its root, so both must be unique. */
-static void parse_rows(struct walk *w, struct objects *out)
+int objects_read(struct overlay *o, bool is_base, struct objects *out, struct hf_buf *numbers)
 {
-    struct hf_reader rows = hf_reader(hf_buf_slice(&out->rows));
-    struct hf_buf roots = {0};
-
-    out->at = hf_calloc(w->n_rows + 1, sizeof *out->at);
-    while (out->n < w->n_rows && expect(w, parse_row(&rows, &out->at[out->n]))) {
-        uint32_t root = out->at[out->n++].root;
-
-        if (root != 0 && expect(w, root != 1 && root <= w->n_pages && !page_set_has(&roots, root)))
-            page_set_add(&roots, root);
-    }
-    hf_buf_free(&roots);
-    qsort(out->at, out->n, sizeof *out->at, compare);
-    for (size_t i = 1; i < out->n; i++)
-        (void)expect(w, compare(&out->at[i - 1], &out->at[i]) != 0);
-}
-
-int objects_read(struct overlay *o, bool is_base, struct objects *out)
-{
-    struct walk w = {.o = o, .is_base = is_base, .rows = &out->rows};
+    struct walk w = {.o = o, .is_base = is_base, .numbers = numbers, .rows = &out->rows};
 
     *out = (struct objects){0};
     walk_schema(&w);
-    if (w.err == 0)
-        parse_rows(&w, out);
+    out->n = w.n_rows;
+    out->n_pages = w.n_pages;
     if (w.err != 0)
         objects_free(out);
     return w.err;
+}
+
+/* The guard identifies a table by its name and by its root, so both must be unique. */
+bool objects_parse(struct objects *all)
+{
+    struct hf_reader rows = hf_reader(hf_buf_slice(&all->rows));
+    struct hf_buf roots = {0};
+    bool is_ok = true;
+
+    all->at = hf_calloc(all->n + 1, sizeof *all->at);
+    for (size_t i = 0; i < all->n && is_ok; i++) {
+        uint32_t root = parse_row(&rows, &all->at[i]) ? all->at[i].root : 1;
+
+        is_ok = root != 1 && root <= all->n_pages && !page_set_has(&roots, root);
+        if (is_ok && root != 0)
+            page_set_add(&roots, root);
+    }
+    hf_buf_free(&roots);
+    if (is_ok)
+        qsort(all->at, all->n, sizeof *all->at, compare);
+    for (size_t i = 1; i < all->n && is_ok; i++)
+        is_ok = compare(&all->at[i - 1], &all->at[i]) != 0;
+    if (!is_ok)
+        objects_free(all);
+    return is_ok;
+}
+
+static bool has_prefix(struct hf_slice name, struct hf_slice prefix)
+{
+    return name.len >= prefix.len &&
+           sqlite3_strnicmp((const char *)name.ptr, (const char *)prefix.ptr, (int)prefix.len) == 0;
+}
+
+/* A virtual table makes shadow tables of those whose names begin with its own. */
+static bool affects(const struct object *former, const struct object *added)
+{
+    bool is_virtual = former->kind == OBJECT_TABLE && former->root == 0;
+
+    return (former->root != 0 && former->root == added->root) ||
+           (former->name.len == added->name.len && has_prefix(added->name, former->name)) ||
+           ((former->name.len == added->table.len || is_virtual) && has_prefix(added->table, former->name));
+}
+
+bool objects_narrow(const struct objects *before, const struct objects *after, struct objects *kept_before,
+                    struct objects *kept_after)
+{
+    struct hf_slice former_rows = hf_buf_slice(&before->rows), added_rows;
+    struct object added[ADDED_MAX], former;
+    size_t n_added = after->n - before->n;
+    struct hf_reader in;
+
+    if (after->n <= before->n || n_added > ADDED_MAX || after->rows.len < former_rows.len ||
+        !hf_slice_eq(former_rows, hf_slice(after->rows.data, former_rows.len)))
+        return false;
+    added_rows = hf_slice(after->rows.data + former_rows.len, after->rows.len - former_rows.len);
+    in = hf_reader(added_rows);
+    for (size_t i = 0; i < n_added; i++)
+        if (!parse_row(&in, &added[i]))
+            return false;
+    for (in = hf_reader(former_rows); hf_reader_left(&in) != 0;) {
+        const uint8_t *row = in.p;
+        bool is_kept;
+
+        if (!parse_row(&in, &former))
+            return false;
+        is_kept = former.sql.len != 0 && has_prefix(former.name, hf_slice_str("sqlite_")); /* the statistics */
+        for (size_t i = 0; i < n_added && !is_kept; i++)
+            is_kept = affects(&former, &added[i]);
+        if (is_kept)
+            hf_buf_put(&kept_before->rows, row, (size_t)(in.p - row));
+        kept_before->n += is_kept;
+    }
+    hf_buf_put(&kept_after->rows, kept_before->rows.data, kept_before->rows.len);
+    hf_buf_put(&kept_after->rows, added_rows.ptr, added_rows.len);
+    kept_after->n = kept_before->n + n_added;
+    kept_after->n_pages = kept_before->n_pages = after->n_pages;
+    return objects_parse(kept_before) && objects_parse(kept_after);
 }
 
 void objects_free(struct objects *all)

@@ -253,11 +253,9 @@ static bool commit_pages(struct patching *p, uint32_t n_pages)
     struct first_pages first;
     bool is_shorter;
 
-    if (e->overlay.open == NULL && n_pages == overlay_committed_size(&e->overlay)) {
-        if (!hf_pages_sum_eq(e->patch.schema_sum, hf_engine_state(e).sum))
-            e->patch.schema_pages.len = 0;
+    patch_recall_schema(e);
+    if (e->overlay.open == NULL && n_pages == overlay_committed_size(&e->overlay))
         return true;
-    }
     if (!read_first_pages(p, &first) || !check_header(p, first.after, n_pages) || !check_size(p, &first, n_pages) ||
         !write_header(p, &first))
         return false;
@@ -266,8 +264,10 @@ static bool commit_pages(struct patching *p, uint32_t n_pages)
                            memcmp(first.before + FILE_HEADER_BYTES, first.after + FILE_HEADER_BYTES,
                                   HF_PAGE_BYTES - FILE_HEADER_BYTES) != 0;
     patch_tables_summarize(e, load_number(first.after + SCHEMA_COOKIE_OFFSET));
-    if (is_shorter)
+    if (is_shorter) {
         vacuum_clear(&e->vacuum);
+        e->patch.schema_bytes = 0; /* the root of an unchanged object may now be past the end */
+    }
     return settle(p, n_pages, is_shorter || (p->changes_cookie && load_number(first.after + FREE_COUNT_OFFSET) == 0)) &&
            patch_check_schema(p);
 }
@@ -305,7 +305,7 @@ static bool begin(struct patching *p, const struct hf_engine_caller *caller, str
     e->interruption = NOT_INTERRUPTED;
     e->work_began_ms = 0;
     e->vfs.message = NULL;
-    e->is_unreadable = e->wants_vacuum = e->has_conflict = false;
+    e->is_unreadable = e->wants_vacuum = e->has_conflict = e->patch.is_partly_loaded = false;
     e->overlay.is_readable = true;
     if (base.n_pages == state.n_pages && hf_pages_sum_eq(base.sum, state.sum) && n_parts == e->patch.n_parts)
         return true;
@@ -321,6 +321,7 @@ static bool end(struct patching *p, bool is_ok)
     e->overlay.source_err = 0;
     if (!is_ok) {
         patch_tables_free(&e->patch.tables);
+        e->patch.schema_pages.len = 0;
         hf_engine_discard(e);
         p->result->is_exact = p->result->needs_vacuum = false;
     }
@@ -355,7 +356,7 @@ bool hf_engine_commit_patch(struct hf_engine *e, const struct hf_engine_caller *
 
 void patch_take(struct hf_engine *e, struct hf_engine_change *change)
 {
-    e->patch.is_untaken = false;
+    e->patch.is_untaken = e->patch.is_partly_loaded = false;
     e->patch.schema_sum = change->pages.after.sum;
     if (change->summary.len == 0)
         change->summary = hf_buf_slice(&e->patch.tables.summary);

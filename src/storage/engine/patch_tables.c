@@ -59,7 +59,7 @@ static void list_trees(struct overlay *o, struct patch_tables *t)
     struct objects all = {0};
 
     t->trees.len = t->names.len = 0;
-    if (objects_read(o, false, &all) != 0)
+    if (objects_read(o, false, &all, NULL) != 0 || !objects_parse(&all))
         return;
     for (size_t i = 0; i < all.n; i++) {
         struct tree tree = {all.at[i].root, (uint32_t)t->names.len, all.at[i].kind == OBJECT_TABLE, false};
@@ -188,13 +188,23 @@ static void add_tables_without_rowids(struct search *s, struct patch_tables *t, 
             add_tree(s, t, i, start);
 }
 
+static bool writes_only_schema(const struct hf_engine *e)
+{
+    const struct hf_buf *written = &e->patch.tables.written;
+    size_t at = 0;
+
+    while (at < written->len && patch_is_schema_page(e, hf_load_u32(written->data + at)))
+        at += 4;
+    return at == written->len;
+}
+
 void patch_tables_summarize(struct hf_engine *e, uint32_t cookie)
 {
     struct patch_tables *t = &e->patch.tables;
     struct search s = {.overlay = &e->overlay, .reads_left = READS_MAX};
     size_t at = 0, start = t->summary.len;
 
-    if (t->written.len == 0)
+    if (writes_only_schema(e))
         return;
     if (t->trees.len == 0 || t->cookie != cookie)
         list_trees(s.overlay, t);

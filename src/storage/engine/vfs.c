@@ -142,6 +142,8 @@ static int database_read(sqlite3_file *file, void *out, int amount, sqlite3_int6
     err = overlay_read(v->overlay, (uint32_t)number, is_whole ? out : v->overlay->scratch[0], &page);
     if (err != 0)
         return vfs_fail_with(v, SQLITE_IOERR_READ, err);
+    if (number == 1 && v->first_page != NULL)
+        page = v->first_page;
     if (page != out)
         memcpy(out, page + start, is_whole ? HF_PAGE_BYTES : n);
     if (offset == 0 && n >= FILE_HEADER_BYTES)

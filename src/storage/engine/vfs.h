@@ -26,6 +26,7 @@ struct vfs {
     bool is_cache_stale; /* set by the owner; the next transaction drops SQLite's cache */
     bool may_add_data;   /* set by the owner; the transaction does more than delete and drop */
     bool has_relocated; /* a commit has moved pages, and SQLite has not yet released its lock, so it trusts its cache */
+    const uint8_t *first_page; /* set by the owner; unless NULL, SQLite reads it in place of page 1 */
     /* Set by the owner; see indexes.c. */
     struct hf_computed_record record; /* replaces that of page 1 when it is written */
     const struct hf_buf *barred;      /* NULL, or a set of pages whose reads fail and set has_hit_bar */

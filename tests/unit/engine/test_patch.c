@@ -177,6 +177,78 @@ START_TEST(a_small_commit_does_not_read_the_schema)
 }
 END_TEST
 
+/* The engine reads its clock after every thousand instructions of SQLite. */
+static uint64_t work_of(const char *sql)
+{
+    uint64_t before_ms = fx.now_ms;
+
+    fx.tick_ms = 1;
+    EXPECT(client_commit(sql), "");
+    fx.tick_ms = 0;
+    return fx.now_ms - before_ms;
+}
+
+START_TEST(only_added_objects_are_loaded)
+{
+    static const char *const additions[] = {
+        "CREATE TABLE u(a UNIQUE); INSERT INTO u VALUES (1)", "CREATE INDEX i ON T(v)",
+        "CREATE TRIGGER g INSTEAD OF INSERT ON v7 BEGIN INSERT INTO u VALUES (2); END"};
+    sqlite3_str *views = sqlite3_str_new(NULL);
+    struct hf_buf schemas = {0}, error = {0};
+    uint64_t whole;
+
+    sqlite3_str_appendall(views, "BEGIN; ANALYZE;");
+    for (int i = 0; i < 1500; i++)
+        sqlite3_str_appendf(views, "CREATE VIEW v%d AS SELECT %d;", i, i);
+    sqlite3_str_appendall(views, "COMMIT");
+    EXPECT(client_commit(sqlite3_str_value(views)), "");
+    sqlite3_free(sqlite3_str_finish(views));
+    whole = work_of("DROP VIEW v0");
+    hf_engine_take_schemas(fx.writer, &schemas);
+    for (int i = 0; i < COUNT(additions); i++) {
+        ck_assert_uint_lt(4 * work_of(additions[i]), whole);
+        schemas.len = 0;
+        hf_engine_take_schemas(fx.writer, &schemas);
+        ck_assert(memmem(schemas.data, schemas.len, additions[i], 14) != NULL);
+        ck_assert(hf_schema_is_readable(hf_buf_slice(&schemas), &error));
+    }
+    hf_buf_free(&schemas);
+    EXPECT(commit("INSERT INTO v7 VALUES (0)|SELECT a FROM u|SELECT * FROM v1499"), "|1;2|1499");
+}
+END_TEST
+
+/* The tree gets an empty leaf, which only SQLite minds. */
+START_TEST(sqlite_checks_the_pages_of_the_schema_after_an_addition)
+{
+    enum { COUNT_AT = FILE_HEADER_BYTES + 4, LAST_CHILD_AT = FILE_HEADER_BYTES + 8, CELL_AT = 1024 };
+    uint8_t *first, *pointer;
+
+    add_many_tables();
+    EXPECT(client_commit("DELETE FROM t; CREATE VIEW a AS SELECT 1"), "");
+    client_run("CREATE VIEW b AS SELECT 1");
+    first = client_page(1);
+    pointer = first + LAST_CHILD_AT + 4 + 2 * (size_t)first[COUNT_AT]++;
+    pointer[0] = CELL_AT >> 8;
+    pointer[1] = 0;
+    memcpy(first + CELL_AT, first + LAST_CHILD_AT, 4);
+    first[CELL_AT + 4] = 100;
+    store_number(first + LAST_CHILD_AT, 2);
+    EXPECT(client_send(), "SQLITE_ERROR");
+    EXPECT_MESSAGE("cannot read the new schema");
+}
+END_TEST
+
+/* The imported schema has never been loaded, and its fault is in a row that the addition does not concern. */
+START_TEST(an_addition_does_not_hide_an_unreadable_schema)
+{
+    client_run(FORGE("'view', 'v', 'v', 0, 'CREATE VIEW v AS SELEC 1'"));
+    client_import();
+    EXPECT(client_commit(WRITABLE "INSERT INTO t(v) VALUES (2)"), "");
+    EXPECT(client_commit(FORGE("'view', 'w', 'w', 0, 'CREATE VIEW w AS SELECT 1'") "1"), "SQLITE_ERROR");
+    EXPECT_MESSAGE("syntax error");
+}
+END_TEST
+
 static const char *const forbidden[][2] = {
     {FORGE("'view', 'v', 'v', 0, 'CREATE VIEW v AS SELEC 1'"), "syntax error"},
     {FORGE("'view', 'v', 'v', 0, 'CREATE VIEW w AS SELECT 1'"), "cannot read"},
@@ -189,6 +261,9 @@ static const char *const forbidden[][2] = {
     {FORGE("'table', 'alias', 'alias', 2, 'CREATE TABLE alias(k, v)'"), "malformed"},
     {FORGE("'table', 'far', 'far', 99, 'CREATE TABLE far(k, v)'"), "malformed"},
     {FORGE("'view', 'v', 'v', 0, 'CREATE VIEW v AS SELECT 1 --' || hex(zeroblob(8400000))"), "exceeds"},
+    {FORGE("'trigger', 'g', 'u', 0, 'CREATE TRIGGER g DELETE ON u BEGIN SELECT 1; END'"), "no such table"},
+    {FORGE("'trigger', 'g', 'g', 0, 'CREATE TRIGGER g DELETE ON t BEGIN SELECT 1; END'"), "cannot read"},
+    {FORGE("'index', 'sqlite_autoindex_t_1', 't', 0, NULL"), "orphan index"},
     {WRITABLE "CREATE TABLE sqlite_public(x)", "reserved"},
     {"CREATE TABLE HF_commands(words)", "reserved"},
 };
@@ -474,6 +549,9 @@ void add_patch_tests(Suite *suite)
     tcase_add_test(c, no_counter_recurs);
     tcase_add_loop_test(c, a_changed_schema_needs_a_changed_cookie, 0, 3);
     tcase_add_test(c, a_small_commit_does_not_read_the_schema);
+    tcase_add_test(c, only_added_objects_are_loaded);
+    tcase_add_test(c, sqlite_checks_the_pages_of_the_schema_after_an_addition);
+    tcase_add_test(c, an_addition_does_not_hide_an_unreadable_schema);
     tcase_add_loop_test(c, a_forbidden_schema_is_refused, 0, COUNT(forbidden));
     tcase_add_test(c, the_programs_own_objects_are_allowed_and_stay_confined);
     tcase_add_loop_test(c, a_migration_has_a_summary_and_events, 0, COUNT(migrations));
