@@ -14,6 +14,6 @@ if host_machine.cpu_family() == 'x86_64'
   hash_libs += static_library('hf_hash_avx2', 'hash.c', c_args: ['-O2', '-mavx2', '-DHF_HASH_AVX2'], kwargs: hash_options)
 endif
 # These need only the C library.
-base_plain_files = files('host_port.c', 'integer.c', 'percent.c', 'slice.c', 'sql_token.c')
+base_plain_files = files('cgroup.c', 'host_port.c', 'integer.c', 'percent.c', 'slice.c', 'sql_token.c')
 base_lib = static_library('hf_base', base_plain_files, files('address.c', 'base64.c', 'buf.c', 'cadence.c', 'census.c', 'codec.c', 'crashpoint.c', 'crc32c.c', 'diskwait.c', 'drill.c', 'err.c', 'examples.c', 'fs.c', 'fs_guard.c', 'gaps.c', 'heap.c', 'holders.c', 'json.c', 'line.c', 'log.c', 'logsink.c', 'loopwork.c', 'mem.c', 'names.c', 'open.c', 'saved.c', 'secret.c', 'shares.c', 'stats.c', 'stream.c', 'sync_steps.c', 'table.c', 'text.c', 'timer.c', 'turns.c', 'utf8.c', 'util.c', 'words.c', 'worker.c'), include_directories: inc, implicit_include_directories: false, link_whole: hash_libs, dependencies: [threads_dep, isal_dep, dependency('libcrypto')])
 base_dep = declare_dependency(link_with: base_lib, include_directories: inc, dependencies: [threads_dep])

@@ -12,6 +12,9 @@
 #define IDLE_DATABASES_MAX 1024u
 #define DATABASE_BUCKETS   4096u
 #define CUT_PAGES_MAX      65536u /* a larger truncation begins a new path */
+#define FIRST_BUCKETS      1024u
+#define GROWTH_PAGES       2048u /* between two looks at the machine's memory */
+#define SPARE_DIVISOR      4u
 #define CURRENT            UINT64_MAX
 
 /* A page number has at most two entries in an epoch: the current one, and one whose interval has ended. */
@@ -43,9 +46,11 @@ TAILQ_HEAD(entries, entry);
 static struct {
     pthread_mutex_t mutex;
     struct bucket *buckets;
-    size_t n_entries, entries_max; /* the latter is also the number of buckets */
-    struct entries entries;        /* the least recently used is first */
-    struct caches idle;            /* the databases without users, in the order of their closing */
+    size_t n_buckets, n_entries, entries_max;
+    uint64_t (*spare_bytes)(void);
+    size_t n_evictions_due; /* before the next attempt to grow */
+    struct entries entries; /* the least recently used is first */
+    struct caches idle;     /* the databases without users, in the order of their closing */
     size_t n_idle;
     uint64_t last_epoch;
     bool has_forgotten_commits, handles_fork;
@@ -54,6 +59,8 @@ static struct {
     .entries = TAILQ_HEAD_INITIALIZER(all.entries),
     .idle = TAILQ_HEAD_INITIALIZER(all.idle),
 };
+
+static struct database_bucket databases[DATABASE_BUCKETS];
 
 static void lock(void)
 {
@@ -69,7 +76,45 @@ static void unlock(void)
 
 static struct bucket *bucket_of(uint64_t epoch, uint32_t number)
 {
-    return &all.buckets[(hash_number(epoch) + number) % all.entries_max];
+    return &all.buckets[(hash_number(epoch) + number) % all.n_buckets];
+}
+
+/* After a failure, the chains only become longer. */
+static void set_buckets(size_t n)
+{
+    struct bucket *buckets = calloc(n, sizeof *buckets);
+
+    if (buckets == NULL)
+        return;
+    free(all.buckets);
+    all.buckets = buckets;
+    all.n_buckets = n;
+    for (struct entry *e = TAILQ_FIRST(&all.entries); e != NULL; e = TAILQ_NEXT(e, by_use))
+        LIST_INSERT_HEAD(bucket_of(e->epoch, e->number), e, in_bucket);
+}
+
+static uint64_t pages_of_databases(void)
+{
+    uint64_t n = 0;
+
+    for (size_t i = 0; i < DATABASE_BUCKETS; i++)
+        for (const struct cache *c = LIST_FIRST(&databases[i]); c != NULL; c = LIST_NEXT(c, in_bucket))
+            n += hf_wire_version_pages(&c->head.version);
+    return n;
+}
+
+/* A fixed share of the machine would suit either one process or a hundred workers. What is spare now shrinks as they
+ * all grow. The size of the databases keeps outdated pages from making the cache grow. */
+static bool has_room(void)
+{
+    if (all.n_entries == all.entries_max && all.spare_bytes != NULL && all.n_evictions_due-- == 0) {
+        bool grows = all.entries_max < pages_of_databases() &&
+                     (uint64_t)all.entries_max * PAGE_STRIDE < all.spare_bytes() / SPARE_DIVISOR;
+
+        all.entries_max += grows ? GROWTH_PAGES : 0;
+        all.n_evictions_due = grows ? 0 : GROWTH_PAGES;
+    }
+    return all.n_entries < all.entries_max;
 }
 
 static struct entry *find(uint64_t epoch, uint32_t number, bool is_current)
@@ -113,7 +158,7 @@ static void put(struct cache *c, const struct cache_view *view, uint32_t number,
     struct entry *e = detach(find(view->epoch, number, last == CURRENT));
 
     if (e == NULL)
-        e = all.n_entries < all.entries_max ? malloc(sizeof *e) : detach(TAILQ_FIRST(&all.entries));
+        e = has_room() ? malloc(sizeof *e) : detach(TAILQ_FIRST(&all.entries));
     if (e == NULL)
         return;
     e->epoch = view->epoch;
@@ -123,7 +168,8 @@ static void put(struct cache *c, const struct cache_view *view, uint32_t number,
     memcpy(e->bytes, page, PAGE_BYTES);
     LIST_INSERT_HEAD(bucket_of(e->epoch, number), e, in_bucket);
     TAILQ_INSERT_TAIL(&all.entries, e, by_use);
-    all.n_entries++;
+    if (++all.n_entries == all.n_buckets + 1)
+        set_buckets(2 * all.n_buckets);
 }
 
 void cache_put(struct cache *c, const struct cache_view *view, uint32_t number, const uint8_t *page)
@@ -340,8 +386,7 @@ void cache_forget(struct cache *c)
 
 static struct cache *use_database(uint64_t login, const char *name)
 {
-    static struct database_bucket buckets[DATABASE_BUCKETS];
-    struct database_bucket *bucket = &buckets[hash_text(hash_number(login), name) % DATABASE_BUCKETS];
+    struct database_bucket *bucket = &databases[hash_text(hash_number(login), name) % DATABASE_BUCKETS];
     struct cache *c = LIST_FIRST(bucket);
     size_t name_bytes = strlen(name) + 1;
 
@@ -368,7 +413,7 @@ static void handle_fork(void)
     all.handles_fork = pthread_atfork(lock, unlock, unlock) == 0;
 }
 
-struct cache *cache_open(uint64_t login, const char *database, size_t pages_max)
+struct cache *cache_open(uint64_t login, const char *database, size_t pages_max, uint64_t (*spare_bytes)(void))
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     struct cache *c = NULL;
@@ -376,7 +421,8 @@ struct cache *cache_open(uint64_t login, const char *database, size_t pages_max)
     pthread_once(&once, handle_fork);
     lock();
     if (all.buckets == NULL) {
-        all.buckets = calloc(pages_max, sizeof *all.buckets);
+        set_buckets(FIRST_BUCKETS);
+        all.spare_bytes = spare_bytes;
         all.entries_max = pages_max;
     }
     if (all.buckets != NULL && all.handles_fork)

@@ -18,8 +18,9 @@ struct cache_view {
     uint64_t confirmed_us; /* see hf_wire_snapshot */
 };
 
-/* The first call sets the size for the process. Returns NULL without memory. */
-struct cache *cache_open(uint64_t login, const char *database, size_t pages_max);
+/* The first call sets the size for the process. Unless spare_bytes is NULL, a full cache grows beyond that size while
+ * it is smaller than its databases, and than a quarter of what that function returns. Returns NULL without memory. */
+struct cache *cache_open(uint64_t login, const char *database, size_t pages_max, uint64_t (*spare_bytes)(void));
 /* Accepts NULL. The pages remain for later connections. */
 void cache_close(struct cache *c);
 

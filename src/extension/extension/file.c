@@ -1,6 +1,7 @@
 /* file.c: SQLite's methods for a Holdfast database. See file.h and file_state.h. */
 #include "extension/file_state.h"
 
+#include "base/cgroup.h"
 #include "base/sql_token.h"
 #include "base/util.h"
 #include "reach/reach.h"
@@ -299,13 +300,19 @@ static const char *parameter_of(void *data, const char *key)
     return uri->host->api->uri_parameter(uri->name, key);
 }
 
+static uint64_t spare_bytes(void)
+{
+    return hf_cgroup_spare_memory(HF_CGROUP_FILE, HF_CGROUP_ROOT, HF_PROC_ROOT);
+}
+
 /* Returns 0 if the variable is invalid. */
-static size_t cache_pages_max(void)
+static size_t cache_pages_max(bool *is_set)
 {
     const char *text = hf_reach_getenv("HOLDFAST_CACHE_MB");
     unsigned long mb = CACHE_MB_DEFAULT;
 
-    if (text != NULL && *text != '\0')
+    *is_set = text != NULL && *text != '\0';
+    if (*is_set)
         mb = text[strspn(text, "0123456789")] == '\0' ? strtoul(text, NULL, 10) : 0;
     return mb >= CACHE_MB_MIN && mb <= CACHE_MB_MAX ? mb * ((1u << 20) / PAGE_STRIDE) : 0;
 }
@@ -337,7 +344,8 @@ static int check_access(struct file *f)
 static int start(struct file *f, const char *name)
 {
     const sqlite3_api_routines *api = f->host->api;
-    size_t pages_max = cache_pages_max();
+    bool is_fixed;
+    size_t pages_max = cache_pages_max(&is_fixed);
     char why[HF_WIRE_WHY_BYTES];
 
     /* With either, SQLite would not report where a transaction begins and ends. */
@@ -354,7 +362,7 @@ static int start(struct file *f, const char *name)
     if (hf_wire_open(f->database, parameter_of, &(struct uri){f->host, name}, &f->wire, why) != HF_WIRE_OK)
         return file_fail(f, SQLITE_CANTOPEN, "%s", why);
     hf_wire_set_waits(f->wire, locks_ask_busy_handler, interrupt_is_due, f);
-    f->cache = cache_open(hf_wire_login(f->wire), f->database, pages_max);
+    f->cache = cache_open(hf_wire_login(f->wire), f->database, pages_max, is_fixed ? NULL : spare_bytes);
     return f->cache != NULL ? check_access(f) : SQLITE_NOMEM;
 }
 

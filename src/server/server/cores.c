@@ -1,8 +1,8 @@
 /* cores.c: see cores.h. */
 #include "server/cores.h"
 
+#include "base/cgroup.h"
 #include "config/config.h"
-#include "server/cgroup.h"
 
 #include "base/util.h"
 

@@ -1,10 +1,10 @@
 /* memory.c: see memory.h. */
 #include "server/memory.h"
 
+#include "base/cgroup.h"
 #include "base/mem.h"
 #include "base/payer.h"
 #include "base/util.h"
-#include "server/cgroup.h"
 
 #include <jansson.h>
 #include <malloc.h>

@@ -2,7 +2,6 @@ server_files = files(
   'admission.c',
   'advertise.c',
   'breakage.c',
-  'cgroup.c',
   'cores.c',
   'descriptors.c',
   'drain.c',

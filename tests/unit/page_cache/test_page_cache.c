@@ -13,6 +13,13 @@ static struct {
 
 static struct hf_prng prng;
 
+static uint64_t spare;
+
+static uint64_t spare_bytes(void)
+{
+    return spare;
+}
+
 static uint32_t below(uint32_t n)
 {
     return (uint32_t)hf_prng_below(&prng, n);
@@ -78,7 +85,7 @@ static bool read_some_page(struct cache *cache, const struct cache_view *view)
 
 START_TEST(replies_in_any_order_never_mix_versions)
 {
-    struct cache *cache = cache_open((uint64_t)_i, "model", CACHE_PAGES);
+    struct cache *cache = cache_open((uint64_t)_i, "model", CACHE_PAGES, spare_bytes);
     struct client clients[CLIENTS] = {0};
     uint64_t n_commits, n_reads = 0, n_hits = 0;
 
@@ -107,7 +114,7 @@ END_TEST
 
 START_TEST(a_late_reply_does_not_count_as_including_a_commit)
 {
-    struct cache *cache = cache_open(0, "late", CACHE_PAGES);
+    struct cache *cache = cache_open(0, "late", CACHE_PAGES, spare_bytes);
     struct hf_wire_snapshot s = {version_at(1, 1), .knows_changes = true};
     struct cache_view base = cache_advance(cache, &(struct cache_view){0}, &s, 0), latest;
     uint64_t n_commits;
@@ -121,8 +128,8 @@ START_TEST(a_late_reply_does_not_count_as_including_a_commit)
     cache_close(cache);
 
     for (uint64_t login = 0; login < 1100; login++)
-        cache_close(cache_open(login, "other", CACHE_PAGES));
-    cache = cache_open(0, "late", CACHE_PAGES);
+        cache_close(cache_open(login, "other", CACHE_PAGES, spare_bytes));
+    cache = cache_open(0, "late", CACHE_PAGES, spare_bytes);
     latest = cache_latest(cache, &n_commits);
     ck_assert(latest.epoch == 0 && latest.n_commits < n_commits);
     cache_close(cache);
@@ -135,18 +142,57 @@ START_TEST(open_databases_are_distinct_and_never_forgotten)
     static struct cache *caches[N];
 
     for (uint32_t i = 0; i < N; i++) {
-        cache_close(cache_open(i, "open", CACHE_PAGES));
-        caches[i] = cache_open(i, "open", CACHE_PAGES);
+        cache_close(cache_open(i, "open", CACHE_PAGES, spare_bytes));
+        caches[i] = cache_open(i, "open", CACHE_PAGES, spare_bytes);
         cache_advance(caches[i], &(struct cache_view){0}, &(struct hf_wire_snapshot){.version = version_at(i, 1)}, 0);
     }
     for (uint32_t i = 0; i < N; i++) {
-        struct cache *again = cache_open(i, "open", CACHE_PAGES);
+        struct cache *again = cache_open(i, "open", CACHE_PAGES, spare_bytes);
         struct cache_view latest = cache_latest(again, &(uint64_t){0});
 
         ck_assert(again == caches[i] && time_of(&latest) == i);
         cache_close(again);
         cache_close(caches[i]);
     }
+}
+END_TEST
+
+/* Returns how many of the pages were cached. */
+static uint32_t scan(struct cache *cache, uint32_t at, uint32_t n_pages)
+{
+    struct hf_wire_snapshot s = {.version = version_at(at, n_pages)};
+    struct cache_view base = cache_latest(cache, &(uint64_t){0}), view = cache_advance(cache, &base, &s, 0);
+    uint8_t page[PAGE_BYTES] = {0};
+    uint32_t n_hits = 0;
+
+    for (uint32_t number = 1; number <= n_pages; number++) {
+        if (cache_get(&view, number, page))
+            n_hits += hf_load_u32(page) == number;
+        hf_store_u32(page, number);
+        cache_put(cache, &view, number, page);
+    }
+    return n_hits;
+}
+
+/* It is the last test, because the cache never shrinks. */
+START_TEST(the_cache_grows_with_spare_memory_up_to_its_databases)
+{
+    enum { N = 9000, STEP = 2048, OTHERS = 1100 };
+    struct cache *cache = cache_open(0, "growing", CACHE_PAGES, spare_bytes);
+
+    for (uint64_t login = 0; login < OTHERS; login++) /* in place of the databases of earlier tests */
+        cache_close(cache_open(login, "empty", CACHE_PAGES, spare_bytes));
+    (void)scan(cache, 1, N);
+    ck_assert_uint_eq(cache_size(), CACHE_PAGES);
+    spare = UINT64_C(4) * 3000 * PAGE_STRIDE;
+    (void)scan(cache, 1, N);
+    ck_assert_uint_eq(cache_size(), CACHE_PAGES + 2 * STEP);
+    spare = UINT64_MAX;
+    for (uint32_t at = 2; at < 6; at++) /* each version outdates all pages */
+        (void)scan(cache, at, N);
+    ck_assert_uint_le(cache_size(), N + STEP);
+    ck_assert_uint_eq(scan(cache, 5, N), N);
+    cache_close(cache);
 }
 END_TEST
 
@@ -164,7 +210,7 @@ static void make_interior_page(uint8_t *page, uint32_t number)
 START_TEST(malformed_pages_give_valid_requests)
 {
     enum { SIZE = 3000 };
-    struct cache *cache = cache_open(0, "malformed", CACHE_PAGES);
+    struct cache *cache = cache_open(0, "malformed", CACHE_PAGES, spare_bytes);
     struct hf_wire_snapshot s = {.version = version_at(1, SIZE)};
     struct cache_view view = cache_advance(cache, &(struct cache_view){0}, &s, 0);
     struct prefetch prefetch = {0};
@@ -199,6 +245,7 @@ int main(void)
     tcase_add_test(t, a_late_reply_does_not_count_as_including_a_commit);
     tcase_add_test(t, open_databases_are_distinct_and_never_forgotten);
     tcase_add_test(t, malformed_pages_give_valid_requests);
+    tcase_add_test(t, the_cache_grows_with_spare_memory_up_to_its_databases);
     suite_add_tcase(s, t);
     r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);

@@ -1,6 +1,6 @@
 /* test_cores.c: the limits of control groups, and the number of I/O threads. */
+#include "base/cgroup.h"
 #include "config/config.h"
-#include "server/cgroup.h"
 #include "server/cores.h"
 
 #include <check.h>
@@ -83,6 +83,32 @@ START_TEST(the_lowest_memory_limit_of_a_group_and_its_ancestors_counts)
 }
 END_TEST
 
+START_TEST(spare_memory_ends_at_half_of_the_machine_or_of_a_limit)
+{
+    static const struct {
+        const char *path, *text;
+        uint64_t spare;
+    } steps[] = {
+        {"memory.stat", "anon 1000\nfile 9000\nshmem 100\nanon_thp 7\n", 0}, /* without meminfo */
+        {"meminfo", "MemTotal:  100 kB\nMemFree:  1 kB\nMemAvailable:  40 kB\n", 0},
+        {"meminfo", "MemTotal:  100 kB\nMemFree:  1 kB\nMemAvailable:  60 kB\n", 10240},
+        {"memory.max", "10000\n", 3900},
+        {"memory.stat", "rss 1\ntotal_rss 2000\n", 3000},
+        {"memory.max", "3000\n", 0},
+    };
+    char dir[] = "/tmp/holdfast-cores-XXXXXX";
+
+    ck_assert(mkdtemp(dir) != NULL && chdir(dir) == 0);
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+        put(steps[i].path, steps[i].text);
+        ck_assert_uint_eq(hf_cgroup_spare_memory("groups", ".", "."), steps[i].spare);
+    }
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++)
+        (void)remove(steps[i].path);
+    ck_assert(chdir("/") == 0 && rmdir(dir) == 0);
+}
+END_TEST
+
 START_TEST(auto_follows_the_cores)
 {
     ck_assert_uint_eq(hf_cores_for_io(HF_CONFIG_AUTO, 1), 1);
@@ -103,6 +129,7 @@ int main(void)
 
     tcase_add_test(tc, the_lowest_quota_of_a_group_and_its_ancestors_counts);
     tcase_add_test(tc, the_lowest_memory_limit_of_a_group_and_its_ancestors_counts);
+    tcase_add_test(tc, spare_memory_ends_at_half_of_the_machine_or_of_a_limit);
     tcase_add_test(tc, auto_follows_the_cores);
     suite_add_tcase(suite, tc);
     srunner_run_all(runner, CK_ENV);

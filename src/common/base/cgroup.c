@@ -1,28 +1,48 @@
 /* cgroup.c: see cgroup.h. */
-#include "server/cgroup.h"
+#include "base/cgroup.h"
 
-#include "base/mem.h"
 #include "base/util.h"
 
 #include <inttypes.h>
 #include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 typedef uint64_t limit_fn(const char *dir);
 
+static FILE *open_in(const char *dir, const char *name)
+{
+    char path[PATH_MAX];
+
+    return snprintf(path, sizeof path, "%s/%s", dir, name) < (int)sizeof path ? fopen(path, "re") : NULL;
+}
+
+/* Returns the number on the line that begins with `key`, or 0. */
+static uint64_t read_field(const char *dir, const char *name, const char *key)
+{
+    FILE *f = open_in(dir, name);
+    uint64_t number = 0;
+    char line[128];
+
+    while (f != NULL && fgets(line, sizeof line, f) != NULL)
+        if (strncmp(line, key, strlen(key)) == 0)
+            number = strtoull(line + strlen(key), NULL, 10);
+    if (f != NULL)
+        fclose(f);
+    return number;
+}
+
 /* Reads one or two numbers. Those that are missing, such as "max", keep their values. */
 static void read_numbers(const char *dir, const char *name, int64_t *first, int64_t *second)
 {
-    char *path = hf_asprintf("%s/%s", dir, name);
-    FILE *f = fopen(path, "re");
+    FILE *f = open_in(dir, name);
 
     if (f != NULL) {
         (void)!fscanf(f, "%" SCNd64 " %" SCNd64, first, second);
         fclose(f);
     }
-    hf_free(path);
 }
 
 static uint64_t cores_in(const char *dir)
@@ -38,15 +58,8 @@ static uint64_t cores_in(const char *dir)
 /* Version 1 reports the lowest limit of the ancestors here, whose directories a container cannot see. */
 static uint64_t inherited_memory(const char *dir)
 {
-    char *path = hf_asprintf("%s/memory.stat", dir), line[128];
-    FILE *f = fopen(path, "re");
-    uint64_t bytes = UINT64_MAX;
+    uint64_t bytes = read_field(dir, "memory.stat", "hierarchical_memory_limit ");
 
-    while (f != NULL && fgets(line, sizeof line, f) != NULL)
-        (void)!sscanf(line, "hierarchical_memory_limit %" SCNu64, &bytes);
-    if (f != NULL)
-        fclose(f);
-    hf_free(path);
     return bytes != 0 ? bytes : UINT64_MAX;
 }
 
@@ -65,17 +78,34 @@ static uint64_t memory_in(const char *dir)
     return lowest;
 }
 
+static uint64_t spare_of(uint64_t total, uint64_t used)
+{
+    return used < total / 2 ? total / 2 - used : 0;
+}
+
+static uint64_t spare_in(const char *dir)
+{
+    static const char *const keys[] = {"anon ", "shmem ", "total_rss " /* version 1 */};
+    uint64_t limit = memory_in(dir), used = 0;
+
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0] && limit != UINT64_MAX; i++)
+        used += read_field(dir, "memory.stat", keys[i]);
+    return spare_of(limit, used);
+}
+
 /* In a container, the mount may be that of the group itself, so a directory that is missing does not end the walk. */
 static uint64_t lowest_along(const char *mount, const char *group, limit_fn *limit_in)
 {
-    char *dir = hf_asprintf("%s%s", mount, group), *slash;
-    uint64_t lowest = limit_in(dir);
+    char dir[PATH_MAX], *slash;
+    uint64_t lowest;
 
+    if (snprintf(dir, sizeof dir, "%s%s", mount, group) >= (int)sizeof dir)
+        return UINT64_MAX;
+    lowest = limit_in(dir);
     while ((slash = strrchr(dir + strlen(mount), '/')) != NULL) {
         *slash = '\0';
         lowest = hf_min_u64(lowest, limit_in(dir));
     }
-    hf_free(dir);
     return lowest;
 }
 
@@ -89,10 +119,12 @@ static bool is_listed(char *controllers, const char *controller)
 
 static uint64_t lowest_limit(const char *groups_file, const char *root, const char *controller, limit_fn *limit_in)
 {
-    char *mount_v1 = hf_asprintf("%s/%s", root, controller), line[PATH_MAX];
-    uint64_t lowest = hf_min_u64(limit_in(root), limit_in(mount_v1));
+    char mount_v1[NAME_MAX], line[PATH_MAX];
     FILE *f = fopen(groups_file, "re");
+    uint64_t lowest;
 
+    snprintf(mount_v1, sizeof mount_v1, "%s/%s", root, controller);
+    lowest = hf_min_u64(limit_in(root), limit_in(mount_v1));
     while (f != NULL && fgets(line, sizeof line, f) != NULL) { /* ID:CONTROLLERS:GROUP; version 2 has no controllers */
         char *group = line, *controllers;
 
@@ -106,7 +138,6 @@ static uint64_t lowest_limit(const char *groups_file, const char *root, const ch
     }
     if (f != NULL)
         fclose(f);
-    hf_free(mount_v1);
     return lowest;
 }
 
@@ -118,4 +149,11 @@ uint64_t hf_cgroup_cores(const char *groups_file, const char *root)
 uint64_t hf_cgroup_memory(const char *groups_file, const char *root)
 {
     return lowest_limit(groups_file, root, "memory", memory_in);
+}
+
+uint64_t hf_cgroup_spare_memory(const char *groups_file, const char *root, const char *proc)
+{
+    uint64_t total = read_field(proc, "meminfo", "MemTotal:"), available = read_field(proc, "meminfo", "MemAvailable:");
+
+    return hf_min_u64(1024 * spare_of(total, total - available), lowest_limit(groups_file, root, "memory", spare_in));
 }
