@@ -661,7 +661,7 @@ static void add_request(struct hf_sql_writer *s, struct hf_write *w)
     request->continues &= s->open.lane != NULL;
     request->id = request->continues ? s->open.id : hf_prng_next(&s->all->prng) | 1;
     request->turn = request->continues ? s->open.turn + 1 : 1;
-    request->timeout = hf_open_timeout(s, &w->stream);
+    request->timeout = request->continues ? NULL : hf_open_timeout(s, &w->stream);
     request->ahead_id = hf_prng_next(&s->all->prng) | 1;
     request->rights = hf_rights_hold_sql(w->req->user, s->shown);
     request->may_stay_open = hf_sql_writer_may_stay_open(s, request->user);
