@@ -5,6 +5,7 @@
 #include "command/ops.h"
 #include "command/rows.h"
 #include "types/collection.h"
+#include "types/loops.h"
 #include "types/types.h"
 
 #include "base/mem.h"
@@ -62,6 +63,14 @@ bool hf_bits_may_read(struct hf_read_ctx *cx, struct hf_slice key, struct hf_str
 static struct hf_slice read_part(struct hf_store *s, const struct hf_string *string, uint64_t at, uint64_t end)
 {
     return hf_store_read_string(s, string, at, end - at < PART_BYTES ? end - at : PART_BYTES);
+}
+
+/* Counts the same work as reading those parts. */
+static void visit_parts(struct hf_store *s, const struct hf_string *string, uint64_t at, uint64_t end, hf_piece_cb cb,
+                        void *data)
+{
+    while (at < end && hf_store_visit_string(s, string, at, hf_min_u64(end - at, PART_BYTES), cb, data))
+        at += PART_BYTES;
 }
 
 static uint8_t read_byte(struct hf_store *s, const struct hf_string *string, uint64_t at)
@@ -174,43 +183,28 @@ static bool find_bits(const struct range *r, uint64_t len, uint64_t *from, uint6
     return true;
 }
 
-/* Eight bytes at a time, without an instruction that not every processor has. */
-static int64_t count_bits(struct hf_slice bytes)
+struct tally {
+    uint64_t from, end; /* in bits */
+    uint64_t n;
+};
+
+static void count_piece(void *data, uint64_t at, struct hf_slice piece)
 {
-    int64_t n = 0;
-    size_t i = 0;
+    struct tally *t = data;
 
-    for (; i + 8 <= bytes.len; i += 8) {
-        uint64_t sums = hf_load_u64(bytes.ptr + i); /* first of pairs of bits, then of four, then of eight */
-
-        sums -= sums >> 1 & 0x5555555555555555ull;
-        sums = (sums & 0x3333333333333333ull) + (sums >> 2 & 0x3333333333333333ull);
-        sums = (sums + (sums >> 4)) & 0x0f0f0f0f0f0f0f0full;
-        n += (int64_t)(sums * 0x0101010101010101ull >> 56);
-    }
-    for (; i < bytes.len; i++)
-        n += __builtin_popcount(bytes.ptr[i]);
-    return n;
+    t->n += hf_loops()->count_bits(piece);
+    if (at * 8 < t->from)
+        t->n -= (unsigned)__builtin_popcount(piece.ptr[0] >> (8 - t->from % 8));
+    if ((at + piece.len) * 8 > t->end)
+        t->n -= (unsigned)__builtin_popcount(piece.ptr[piece.len - 1] & 0xff >> t->end % 8);
 }
 
 static int64_t count_between(struct hf_store *s, const struct hf_string *string, uint64_t from, uint64_t end)
 {
-    uint64_t end_byte = (end + 7) / 8;
-    uint8_t before = (uint8_t) ~(0xff >> from % 8), behind = (uint8_t)((1u << (end_byte * 8 - end)) - 1);
-    struct hf_slice part;
-    int64_t n = 0;
+    struct tally t = {.from = from, .end = end};
 
-    for (uint64_t at = from / 8; at < end_byte; at += part.len) {
-        part = read_part(s, string, at, end_byte);
-        if (part.len == 0)
-            break;
-        n += count_bits(part);
-        if (at == from / 8)
-            n -= __builtin_popcount(part.ptr[0] & before);
-        if (at + part.len == end_byte)
-            n -= __builtin_popcount(part.ptr[part.len - 1] & behind);
-    }
-    return n;
+    visit_parts(s, string, from / 8, (end + 7) / 8, count_piece, &t);
+    return (int64_t)t.n;
 }
 
 static void read_bitcount(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
@@ -316,26 +310,18 @@ static void read_bitpos(struct hf_read_ctx *cx, const struct hf_args *args, stru
 
 #define COMBINED_BYTES_A_STEP 16u
 
-/* What a string does to the result so far. */
-enum step {
-    STEP_AND,
-    STEP_OR,
-    STEP_XOR,
-    STEP_CLEAR, /* the bits that it has */
-    STEP_ONCE,  /* OR, and notes what was there already */
-};
-
 /* All strings but the first one come first. The place of an operation is its number in payloads: they are for ever. */
 static const struct operation {
     const char *name;
     uint8_t start; /* each byte of the result before any string */
-    enum step others, first;
+    enum hf_bit_step others, first;
     uint32_t keys_min, keys_max; /* 0 = any number */
+    bool clears_common;          /* the bits that several strings have */
 } operations[] = {
-    {"AND", 0xff, STEP_AND, STEP_AND, 1, 0},    {"OR", 0, STEP_OR, STEP_OR, 1, 0},
-    {"XOR", 0, STEP_XOR, STEP_XOR, 1, 0},       {"NOT", 0xff, STEP_XOR, STEP_XOR, 1, 1},
-    {"DIFF", 0xff, STEP_CLEAR, STEP_AND, 2, 0}, {"DIFF1", 0, STEP_OR, STEP_CLEAR, 2, 0},
-    {"ANDOR", 0, STEP_OR, STEP_AND, 2, 0},      {"ONE", 0, STEP_ONCE, STEP_ONCE, 1, 0},
+    {"AND", 0xff, HF_BITS_AND, HF_BITS_AND, 1, 0, false},    {"OR", 0, HF_BITS_OR, HF_BITS_OR, 1, 0, false},
+    {"XOR", 0, HF_BITS_XOR, HF_BITS_XOR, 1, 0, false},       {"NOT", 0xff, HF_BITS_XOR, HF_BITS_XOR, 1, 1, false},
+    {"DIFF", 0xff, HF_BITS_CLEAR, HF_BITS_AND, 2, 0, false}, {"DIFF1", 0, HF_BITS_OR, HF_BITS_CLEAR, 2, 0, false},
+    {"ANDOR", 0, HF_BITS_OR, HF_BITS_AND, 2, 0, false},      {"ONE", 0, HF_BITS_OR, HF_BITS_OR, 1, 0, true},
 };
 #define N_OPERATIONS (sizeof operations / sizeof operations[0])
 
@@ -375,7 +361,7 @@ struct bitop {
     struct source *sources;
     uint32_t n;
     uint64_t len;             /* of the longest string, and of the result */
-    uint8_t *result, *common; /* of a window; common: bits that several strings have, for STEP_ONCE only */
+    uint8_t *result, *common; /* of a window; common: only with clears_common */
 };
 
 /* Finds out how long the strings are. False with the error in out. */
@@ -399,58 +385,47 @@ static bool measure_sources(struct hf_apply_ctx *cx, struct bitop *b, struct hf_
     return false;
 }
 
-static void take_step(struct bitop *b, enum step step, size_t at, struct hf_slice bytes)
-{
-    const uint8_t *from = bytes.ptr;
-    uint8_t *to = b->result + at;
+/* One string's way through a window. */
+struct pass {
+    const struct bitop *b;
+    enum hf_bit_step step;
+    uint64_t from; /* of the window */
+    size_t done;   /* bytes of it */
+};
 
-    switch (step) {
-    case STEP_AND:
-        for (size_t i = 0; i < bytes.len; i++)
-            to[i] &= from[i];
-        break;
-    case STEP_OR:
-        for (size_t i = 0; i < bytes.len; i++)
-            to[i] |= from[i];
-        break;
-    case STEP_XOR:
-        for (size_t i = 0; i < bytes.len; i++)
-            to[i] ^= from[i];
-        break;
-    case STEP_CLEAR:
-        for (size_t i = 0; i < bytes.len; i++)
-            to[i] &= (uint8_t)~from[i];
-        break;
-    case STEP_ONCE:
-        for (size_t i = 0; i < bytes.len; i++) {
-            b->common[at + i] |= to[i] & from[i];
-            to[i] |= from[i];
-        }
-        break;
-    }
+/* The string has zeros up to this offset in the window. They change nothing in the other steps. */
+static void pass_zeros(const struct pass *p, size_t end)
+{
+    if (p->step == HF_BITS_AND)
+        memset(p->b->result + p->done, 0, end - p->done);
+}
+
+static void combine_piece(void *data, uint64_t at, struct hf_slice piece)
+{
+    struct pass *p = data;
+
+    at -= p->from;
+    pass_zeros(p, at);
+    if (p->b->common)
+        hf_loops()->note_common(p->b->common + at, p->b->result + at, piece);
+    hf_loops()->combine(p->step, p->b->result + at, piece);
+    p->done = at + piece.len;
 }
 
 /* The window is n bytes from `from` on. */
-static void add_source(struct bitop *b, enum step step, const struct source *source, uint64_t from, size_t n)
+static void add_source(struct bitop *b, enum hf_bit_step step, const struct source *source, uint64_t from, size_t n)
 {
-    uint64_t end = source->len < from + n ? source->len : from + n, at = from;
+    uint64_t end = source->len < from + n ? source->len : from + n;
+    struct pass pass = {.b = b, .step = step, .from = from};
     struct hf_string string;
-    struct hf_slice part;
     struct hf_row row;
 
     if (!hf_store_charge(b->store, (end > from ? end - from : 0) / COMBINED_BYTES_A_STEP +
-                                       (step == STEP_AND ? n / HF_BYTES_A_STEP : 1)))
+                                       (step == HF_BITS_AND ? n / HF_BYTES_A_STEP : 1)))
         return;
-    if (from < end && hf_store_find_string(b->store, source->key, &row, &string)) {
-        for (; at < end; at += part.len) {
-            part = read_part(b->store, &string, at, end);
-            if (part.len == 0)
-                break;
-            take_step(b, step, at - from, part);
-        }
-    }
-    if (step == STEP_AND) /* zeros follow the string; they change nothing in other steps */
-        memset(b->result + (at - from), 0, from + n - at);
+    if (from < end && hf_store_find_string(b->store, source->key, &row, &string))
+        visit_parts(b->store, &string, from, end, combine_piece, &pass);
+    pass_zeros(&pass, n);
 }
 
 static void compute_window(struct bitop *b, uint64_t from, size_t n)
@@ -461,8 +436,8 @@ static void compute_window(struct bitop *b, uint64_t from, size_t n)
     for (uint32_t i = 1; i < b->n; i++)
         add_source(b, b->operation->others, &b->sources[i], from, n);
     add_source(b, b->operation->first, &b->sources[0], from, n);
-    for (size_t i = 0; b->common && i < n; i++)
-        b->result[i] &= (uint8_t)~b->common[i];
+    if (b->common)
+        hf_loops()->combine(HF_BITS_CLEAR, b->result, hf_slice(b->common, n));
 }
 
 static bool is_source(const struct bitop *b, struct hf_slice key)
@@ -494,7 +469,7 @@ static void store_result(struct hf_apply_ctx *cx, struct bitop *b, struct hf_sli
     if (b->len == 0)
         return;
     b->result = hf_malloc(n);
-    b->common = b->operation->first == STEP_ONCE ? hf_malloc(n) : NULL;
+    b->common = b->operation->clears_common ? hf_malloc(n) : NULL;
     for (uint64_t from = 0; from < b->len && hf_store_charge(cx->store, n / COMBINED_BYTES_A_STEP); from += n) {
         n = b->len - from < n ? b->len - from : n;
         compute_window(b, from, n);

@@ -18,14 +18,17 @@
  * under a key, so the contents are never trusted. */
 #include "types/collection.h"
 
+#include "base/hash.h"
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
 #include "store/long.h"
 #include "store/meter.h"
+#include "types/loops.h"
 #include "types/types.h"
 
 #include <math.h>
+#include <pthread.h>
 
 #define INDEX_BITS    14u
 #define N_REGISTERS   (1u << INDEX_BITS)
@@ -51,6 +54,8 @@
 #define ERR_NO_MAGIC "WRONGTYPE Key is not a valid HyperLogLog string value."
 #define ERR_DAMAGED  "INVALIDOBJ Corrupted HLL object detected"
 _Static_assert(KEYS_MAX == 16384, "the text above names the limit");
+
+_Static_assert(N_REGISTERS == HF_REGISTERS, "the loops cover all registers");
 
 enum form { DENSE = 0, SPARSE = 1 };
 
@@ -82,45 +87,49 @@ static void raise_to(uint8_t *at, uint32_t value)
     *at = *at < value ? (uint8_t)value : *at;
 }
 
-/* Eight registers at a time, each in a byte of its own, whose highest bit is free for the comparison. */
-static void merge_dense(uint8_t *registers, const uint8_t *dense)
+struct run {
+    uint32_t value, n;
+};
+
+/* Reads the run at this offset. Its kind is unpredictable, so there are no branches. If its second byte is missing, *at
+ * passes the end. */
+static inline struct run read_run(struct hf_slice runs, size_t *at)
 {
-    const uint64_t highest = 0x8080808080808080;
+    uint32_t first = runs.ptr[*at], is_value = first >> 7, is_long = first >> 6 == 1;
+    uint32_t second = runs.ptr[*at + (*at + 1 < runs.len)];
 
-    for (uint32_t at = 0; at < N_REGISTERS; at += 8, dense += 6) {
-        uint64_t old = hf_load_u64(registers + at), new = load_four(dense) | (uint64_t)load_four(dense + 3) << 32;
-        uint64_t is_old;
+    *at += 1 + is_long;
+    return (struct run){((first >> 2 & 31) + 1) & -is_value,
+                        ((first & 63 >> 4 * is_value) << 8 * is_long | (second & -is_long)) + 1};
+}
 
-        new = (new & 0x00000fff00000fff) | (new & 0x00fff00000fff000) << 4;
-        new = (new & 0x003f003f003f003f) | (new & 0x0fc00fc00fc00fc0) << 2;
-        is_old = ((old | highest) - new) & highest;
-        is_old -= is_old >> 7;
-        hf_store_u64(registers + at, (old & is_old) | (new & ~is_old));
+/* Appends any number of equal registers. */
+static void put_run(struct hf_buf *string, struct run run)
+{
+    for (uint32_t n; run.n != 0; run.n -= n) {
+        n = run.value != 0 && run.n > SPARSE_RUN_MAX ? SPARSE_RUN_MAX : run.n;
+        if (n > SHORT_ZEROS_MAX)
+            hf_buf_put_u8(string, (uint8_t)(0x40 | (n - 1) >> 8));
+        hf_buf_put_u8(string, (uint8_t)(run.value != 0 ? 0x80 | (run.value - 1) << 2 | (n - 1) : n - 1));
     }
 }
 
 /* False: the runs do not cover the registers exactly. */
 static bool merge_sparse(uint8_t *registers, struct hf_slice runs)
 {
-    struct hf_reader in = hf_reader(runs);
     uint32_t at = 0;
+    size_t offset = 0;
 
-    while (hf_reader_left(&in) > 0) {
-        uint32_t run = hf_read_u8(&in), value = 0, n = (run & 63) + 1;
+    while (offset < runs.len) {
+        struct run run = read_run(runs, &offset);
 
-        if (run & 0x80) {
-            value = (run >> 2 & 31) + 1;
-            n = (run & 3) + 1;
-        } else if (run & 0x40) {
-            n = ((run & 63) << 8 | hf_read_u8(&in)) + 1;
-        }
-        if (in.failed || n > N_REGISTERS - at)
+        if (run.n > N_REGISTERS - at)
             return false;
-        for (uint32_t i = 0; i < n && value != 0; i++)
-            raise_to(registers + at + i, value);
-        at += n;
+        for (uint32_t i = 0; i < run.n && run.value != 0; i++)
+            raise_to(registers + at + i, run.value);
+        at += run.n;
     }
-    return at == N_REGISTERS;
+    return at == N_REGISTERS && offset == runs.len;
 }
 
 /* Raises registers to those of a string that may_use has let pass. False: it is damaged. */
@@ -130,52 +139,124 @@ static bool merge(uint8_t *registers, struct hf_slice string)
 
     if (string.ptr[FORM_AT] == SPARSE)
         return merge_sparse(registers, rest);
-    merge_dense(registers, rest.ptr);
+    hf_loops()->merge_dense(registers, rest.ptr);
     return true;
 }
 
-static uint32_t count_equal(const uint8_t *registers, uint32_t at, uint32_t n_max)
+static uint32_t count_equal(const uint8_t *registers, uint32_t first)
 {
-    uint32_t n = 1;
+    uint32_t at = first;
 
-    while (n < n_max && at + n < N_REGISTERS && registers[at + n] == registers[at])
-        n++;
-    return n;
+    for (; at + 8 <= N_REGISTERS; at += 8) {
+        uint64_t others = hf_load_u64(registers + at) ^ registers[first] * 0x0101010101010101ull;
+
+        if (others != 0)
+            return at + (uint32_t)__builtin_ctzll(others) / 8 - first;
+    }
+    while (at < N_REGISTERS && registers[at] == registers[first])
+        at++;
+    return at - first;
 }
 
 /* Appends them to the header. False: they need the dense form. */
 static bool put_sparse(struct hf_buf *string, const uint8_t *registers)
 {
     for (uint32_t at = 0, n; at < N_REGISTERS && string->len <= SPARSE_BYTES_MAX; at += n) {
-        uint8_t value = registers[at];
-
-        n = count_equal(registers, at, value != 0 ? SPARSE_RUN_MAX : N_REGISTERS);
-        if (value > SPARSE_VALUE_MAX)
+        if (registers[at] > SPARSE_VALUE_MAX)
             return false;
-        if (value != 0)
-            hf_buf_put_u8(string, (uint8_t)(0x80 | (value - 1) << 2 | (n - 1)));
-        else if (n > SHORT_ZEROS_MAX)
-            hf_buf_put_u8(string, (uint8_t)(0x40 | (n - 1) >> 8));
-        if (value == 0)
-            hf_buf_put_u8(string, (uint8_t)(n - 1));
+        n = count_equal(registers, at);
+        put_run(string, (struct run){registers[at], n});
     }
     return string->len <= SPARSE_BYTES_MAX;
 }
 
+static const uint8_t new_header[HEADER_BYTES] = {'H', 'Y', 'L', 'L', SPARSE, [HEADER_BYTES - 1] = OUT_OF_DATE};
+
 /* Makes a string of registers. */
 static void put_string(struct hf_buf *string, const uint8_t *registers, enum form form)
 {
-    static const uint8_t header[HEADER_BYTES] = {'H', 'Y', 'L', 'L', SPARSE, [HEADER_BYTES - 1] = OUT_OF_DATE};
-
-    hf_buf_put(string, header, sizeof header);
+    hf_buf_put(string, new_header, sizeof new_header);
     if (form == SPARSE && put_sparse(string, registers))
         return;
     string->len = HEADER_BYTES;
-    memset(hf_buf_reserve(string, DENSE_BYTES - HEADER_BYTES), 0, DENSE_BYTES - HEADER_BYTES);
+    hf_loops()->put_dense(hf_buf_reserve(string, DENSE_BYTES - HEADER_BYTES + 2), registers);
     string->len = DENSE_BYTES;
     string->data[FORM_AT] = DENSE;
-    for (uint32_t at = 0; at < N_REGISTERS; at++)
-        dense_put(string->data + HEADER_BYTES, at, registers[at]);
+}
+
+/* ---- changing runs in place ---------------------------------------------------------------------- */
+
+struct place {
+    size_t offset;  /* of a run */
+    uint32_t first; /* its first register */
+};
+
+/* Finds the run before that of this register, or the first. False: put_sparse would not have written these runs. */
+static bool find_run(struct hf_slice runs, uint32_t wanted, struct place *before)
+{
+    struct place now = {0}, last = {0};
+    uint32_t open = N_VALUES, is_odd = 0; /* open: the value of the last run, if it could be longer */
+
+    while (now.offset < runs.len) {
+        if (now.first <= wanted) {
+            *before = last;
+            last = now;
+        }
+        size_t offset = now.offset;
+        struct run run = read_run(runs, &now.offset);
+
+        is_odd |= (run.value == open) | ((now.offset - offset == 2) != (run.n > SHORT_ZEROS_MAX));
+        open = run.value | ((run.value != 0) & (run.n == SPARSE_RUN_MAX)) * N_VALUES;
+        now.first += run.n;
+    }
+    return !is_odd && now.first == N_REGISTERS && now.offset == runs.len;
+}
+
+static void join_run(struct hf_buf *string, struct run *open, struct run next)
+{
+    if (next.n != 0 && next.value != open->value) {
+        put_run(string, *open);
+        *open = (struct run){next.value, 0};
+    }
+    open->n += next.n;
+}
+
+/* Makes the same string as put_string, but encodes only the runs around the register. Leaves `changed` empty if that
+ * has the value already. False: this method does not apply. */
+static bool raise_in_runs(struct hf_slice string, uint32_t at, uint8_t value, struct hf_buf *changed)
+{
+    struct hf_slice runs = hf_slice(string.ptr + HEADER_BYTES, string.len - HEADER_BYTES);
+    struct run open = {0};
+    struct place p = {0};
+
+    if (value > SPARSE_VALUE_MAX || !find_run(runs, at, &p))
+        return false;
+    hf_buf_reserve(changed, string.len + 3); /* one run of zeros can become two, and a value */
+    hf_buf_put(changed, new_header, sizeof new_header);
+    hf_buf_put(changed, runs.ptr, p.offset);
+    for (size_t next = p.offset; p.offset < runs.len; p.offset = next) {
+        struct run run = read_run(runs, &next);
+
+        if (p.first > at && run.value != open.value)
+            break;
+        if (at - p.first >= run.n) {
+            join_run(changed, &open, run);
+        } else if (run.value < value) {
+            join_run(changed, &open, (struct run){run.value, at - p.first});
+            join_run(changed, &open, (struct run){value, 1});
+            join_run(changed, &open, (struct run){run.value, p.first + run.n - at - 1});
+        } else {
+            changed->len = 0;
+            return true;
+        }
+        p.first += run.n;
+    }
+    put_run(changed, open);
+    hf_buf_put(changed, runs.ptr + p.offset, runs.len - p.offset);
+    if (changed->len <= SPARSE_BYTES_MAX)
+        return true;
+    changed->len = 0;
+    return false;
 }
 
 /* ---- elements ------------------------------------------------------------------------------------ */
@@ -251,18 +332,27 @@ static int64_t estimate(const uint8_t *registers)
 {
     const double m = N_REGISTERS, alpha = 0.721347520444481703680; /* 1 / (2 ln 2) */
     uint32_t counts[4][N_VALUES] = {{0}};                          /* four, so that no addition waits for another */
+    uint32_t n_zeros = 0;
     double z, n;
 
-    for (uint32_t at = 0; at < N_REGISTERS; at += 4)
-        for (uint32_t i = 0; i < 4; i++)
-            counts[i][registers[at + i]]++;
+    for (uint32_t at = 0; at < N_REGISTERS; at += 8) {
+        uint64_t eight = hf_load_u64(registers + at);
+
+        if (eight == 0) {
+            n_zeros += 8;
+            continue;
+        }
+#pragma GCC unroll 8
+        for (uint32_t i = 0; i < 8; i++)
+            counts[i % 4][(uint8_t)(eight >> 8 * i)]++;
+    }
     for (uint32_t value = 0; value < N_VALUES; value++)
         counts[0][value] += counts[1][value] + counts[2][value] + counts[3][value];
 
     z = m * tau(counts[0][VALUE_MAX]);
     for (uint32_t value = VALUE_MAX - 1; value > 0; value--)
         z = (z + counts[0][value]) * 0.5;
-    z += m * sigma(counts[0][0]);
+    z += m * sigma(n_zeros + counts[0][0]);
     n = alpha * m * m / z;
     if (n >= 0x1p63) /* no elements do that, but a string may hold anything */
         return INT64_MAX;
@@ -312,7 +402,7 @@ static int plan_pfadd(struct hf_plan *plan, const struct hf_args *args)
     return hf_plan_items(plan, args, 2, args->n - 2, 1);
 }
 
-/* Both leave `changed` empty when no element changes a register. */
+/* All three leave `changed` empty when no element changes a register. */
 
 static void add_to_dense(struct hf_slice string, struct hf_reader *elements, uint32_t n, struct hf_buf *changed)
 {
@@ -347,6 +437,14 @@ static void add_to_sparse(uint8_t *registers, bool is_new, struct hf_reader *ele
         put_string(changed, registers, SPARSE);
 }
 
+static bool add_to_runs(struct hf_slice string, struct hf_reader element, struct hf_buf *changed)
+{
+    uint8_t value;
+    uint32_t at = place_of(hf_read_slice(&element), &value);
+
+    return raise_in_runs(string, at, value, changed);
+}
+
 static void apply_pfadd(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
 {
     struct hf_slice key = hf_read_slice(in), old = {0};
@@ -372,10 +470,14 @@ static void apply_pfadd(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf
         add_to_dense(old, &elements, n, &changed);
     } else {
         (void)hf_store_charge(cx->store, REGISTERS_STEPS);
-        memset(registers, 0, sizeof registers);
-        if (is_found && !may_merge(registers, &row, old, out))
-            return;
-        add_to_sparse(registers, !is_found, &elements, n, &changed);
+        if (!is_found || n != 1 || !add_to_runs(old, elements, &changed)) {
+            memset(registers, 0, sizeof registers);
+            if (is_found && !may_merge(registers, &row, old, out)) {
+                hf_buf_free(&changed);
+                return;
+            }
+            add_to_sparse(registers, !is_found, &elements, n, &changed);
+        }
     }
     hf_reply_int(out, changed.len != 0);
     if (changed.len != 0) {
@@ -444,14 +546,70 @@ static void apply_pfmerge(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
 
 /* ---- PFCOUNT ------------------------------------------------------------------------------------- */
 
+/* Reads cannot store the count in the string as Redis does, so the process remembers recent ones. A version alone does
+ * not identify a string, because a request can write several. With the hash, only that request could make two that are
+ * confused, and entries do not rely even on that. */
+#define KNOWN_MAX 2048u
+
+static pthread_mutex_t known_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct known {
+    uint64_t version;
+    struct hf_hash128 hash;
+    int64_t count;
+} known[KNOWN_MAX];
+
+static bool recall(struct known *wanted)
+{
+    const struct known *k = &known[wanted->hash.low64 % KNOWN_MAX];
+    bool is_known;
+
+    pthread_mutex_lock(&known_lock);
+    is_known = memcmp(k, wanted, offsetof(struct known, count)) == 0;
+    wanted->count = k->count;
+    pthread_mutex_unlock(&known_lock);
+    return is_known;
+}
+
+static void remember(const struct known *k)
+{
+    pthread_mutex_lock(&known_lock);
+    known[k->hash.low64 % KNOWN_MAX] = *k;
+    pthread_mutex_unlock(&known_lock);
+}
+
+static void count_one(struct hf_read_ctx *cx, const struct hf_row *row, struct hf_slice string, struct hf_reply *out)
+{
+    struct known k = {.version = row->version};
+
+    if (!may_use(row, string, out))
+        return;
+    if (!(string.ptr[HEADER_BYTES - 1] & OUT_OF_DATE)) { /* it comes from Redis */
+        hf_reply_int(out, (int64_t)hf_load_u64(string.ptr + NUMBER_AT));
+        return;
+    }
+    k.hash = hf_hash128(string.ptr, string.len);
+    if (cx->is_in_entry || !recall(&k)) {
+        uint8_t registers[N_REGISTERS] = {0};
+
+        if (!may_merge(registers, row, string, out))
+            return;
+        k.count = estimate(registers);
+        remember(&k);
+    }
+    (void)hf_store_charge(cx->store, REGISTERS_STEPS);
+    hf_reply_int(out, k.count);
+}
+
 static void read_pfcount(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    uint8_t registers[N_REGISTERS] = {0};
+    uint8_t registers[N_REGISTERS];
 
     if (args->n - 1 > KEYS_MAX) {
         hf_reply_error(out, ERR_KEYS);
         return;
     }
+    if (args->n > 2)
+        memset(registers, 0, sizeof registers);
     for (uint32_t i = 1; i < args->n; i++) {
         struct hf_string string;
         struct hf_slice start;
@@ -460,19 +618,15 @@ static void read_pfcount(struct hf_read_ctx *cx, const struct hf_args *args, str
         if (!hf_read_string(cx, args->at[i], &row, &string))
             continue;
         start = read_start(cx->store, &string);
-        if (!may_use(&row, start, out))
-            return;
-        /* Redis puts the number into the string when it has computed it. Here reads change nothing, so only strings
-         * that come from there have one. */
-        if (args->n == 2 && !(start.ptr[HEADER_BYTES - 1] & OUT_OF_DATE)) {
-            hf_reply_int(out, (int64_t)hf_load_u64(start.ptr + NUMBER_AT));
+        if (args->n == 2) {
+            count_one(cx, &row, start, out);
             return;
         }
         if (!may_merge(registers, &row, start, out))
             return;
     }
     (void)hf_store_charge(cx->store, REGISTERS_STEPS);
-    hf_reply_int(out, estimate(registers));
+    hf_reply_int(out, args->n > 2 ? estimate(registers) : 0);
 }
 
 /* ---- rows ---------------------------------------------------------------------------------------- */

@@ -39,6 +39,16 @@ types_files = files(
   'zset_range.c',
 )
 types_deps = [acl_dep, command_dep, rdb_dep, math_dep]
-types_lib = static_library('hf_types', types_files, c_args: '-ffp-contract=off',
+# -O3 in every build, because lower levels vectorize few loops.
+loops_variants = {'plain': []}
+if host_machine.cpu_family() == 'x86_64'
+  loops_variants += {'avx2': ['-mavx2'], 'avx512': ['-mavx512bw', '-mavx512vpopcntdq']}
+endif
+loops_libs = []
+foreach name, flags : loops_variants
+  loops_libs += static_library('hf_loops_' + name, 'loops.c', c_args: ['-O3', '-DHF_LOOPS=hf_loops_' + name, flags],
+    include_directories: inc)
+endforeach
+types_lib = static_library('hf_types', types_files, c_args: '-ffp-contract=off', link_whole: loops_libs,
   include_directories: inc, dependencies: types_deps)
 types_dep = declare_dependency(link_with: types_lib, include_directories: inc, dependencies: types_deps)

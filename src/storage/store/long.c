@@ -33,40 +33,49 @@ uint64_t long_length(struct hf_store *s, struct row *root)
     return len;
 }
 
-/* Copies the part of a chunk between `from` and `end`. Returns the offset at which that part ends. */
-static uint64_t copy_chunk(const struct path *p, struct hf_slice bytes, uint64_t from, uint64_t end, uint8_t *out)
+static void visit_chunks(struct hf_store *s, struct row *root, uint64_t from, uint64_t end, hf_piece_cb cb, void *data)
 {
-    uint64_t begin = (p->item.position - 1) * CHUNK_BYTES, first = begin > from ? begin : from;
-    uint64_t last = begin + bytes.len < end ? begin + bytes.len : end;
+    uint64_t position = position_of_chunk(from / CHUNK_BYTES), done = from;
+    bool is_kept = end - from <= KEPT_BYTES_MAX;
+    struct path p;
 
-    if (first >= last) /* the range has only zeros */
-        return first;
-    memcpy(out + (first - from), bytes.ptr + (first - begin), last - first);
-    return last;
+    while (done < end && s->err == 0 && tree_find_from(s, root, position, &p)) {
+        do {
+            uint64_t begin = (p.item.position - 1) * CHUNK_BYTES, first = begin > from ? begin : from;
+            struct hf_item item;
+
+            if (begin >= end || !(is_kept ? tree_item(s, &p.item, &item) : tree_item_once(s, &p.item, &item)))
+                return;
+            done = hf_min_u64(begin + item.value.len, end);
+            if (first < done)
+                cb(data, first, hf_slice(item.value.ptr + (first - begin), done - first));
+            position = p.item.position + 1;
+        } while (tree_next(&p));
+    }
+}
+
+struct copy {
+    uint8_t *to;
+    uint64_t at; /* the offset in the string that belongs there */
+};
+
+static void copy_piece(void *data, uint64_t at, struct hf_slice piece)
+{
+    struct copy *c = data;
+
+    memset(c->to, 0, at - c->at);
+    memcpy(c->to + (at - c->at), piece.ptr, piece.len);
+    c->to += at - c->at + piece.len;
+    c->at = at + piece.len;
 }
 
 /* Copies the bytes between `from` and `end`, and fills the gaps with zeros. */
 static void read_chunks(struct hf_store *s, struct row *root, uint64_t from, uint64_t end, uint8_t *out)
 {
-    uint64_t position = position_of_chunk(from / CHUNK_BYTES), done = from;
-    bool is_kept = end - from <= KEPT_BYTES_MAX, is_more = true;
-    struct path p;
+    struct copy c = {out, from};
 
-    while (is_more && done < end && s->err == 0 && tree_find_from(s, root, position, &p)) {
-        do {
-            uint64_t begin = (p.item.position - 1) * CHUNK_BYTES;
-            struct hf_item item;
-
-            is_more = begin < end;
-            if (!is_more || !(is_kept ? tree_item(s, &p.item, &item) : tree_item_once(s, &p.item, &item)))
-                break;
-            if (begin > done)
-                memset(out + (done - from), 0, begin - done);
-            done = copy_chunk(&p, item.value, from, end, out);
-            position = p.item.position + 1;
-        } while (tree_next(&p));
-    }
-    memset(out + (done - from), 0, end - done);
+    visit_chunks(s, root, from, end, copy_piece, &c);
+    memset(out + (c.at - from), 0, end - c.at);
 }
 
 /* Returns a row that is borrowed like s->loaded, or NULL if the store is poisoned. */
@@ -152,6 +161,24 @@ void hf_store_read_string_to(struct hf_store *s, const struct hf_string *string,
         memcpy(to, row_value(r).ptr + from, n);
     else if (row_type(r) == HF_TYPE_LONG && hf_store_fits(s, n) && to != NULL)
         read_chunks(s, r, from, from + n, to);
+}
+
+bool hf_store_visit_string(struct hf_store *s, const struct hf_string *string, uint64_t from, uint64_t n,
+                           hf_piece_cb cb, void *data)
+{
+    struct row *r = (struct row *)string->row;
+
+    store_worked(s, string->is_paid ? 0 : n / WORK_BYTES);
+    if (s->err != 0 || n == 0)
+        return s->err == 0;
+    HF_ASSERT(from <= string->len && n <= string->len - from);
+    if (row_type(r) != HF_TYPE_LONG)
+        cb(data, from, hf_slice(row_value(r).ptr + from, n));
+    else if (hf_store_fits(s, n)) /* as for a copy, which earlier releases make */
+        visit_chunks(s, r, from, from + n, cb, data);
+    else
+        return false;
+    return s->err == 0;
 }
 
 /* ---- writing ------------------------------------------------------------------------------------- */
@@ -308,13 +335,16 @@ static void extend_row(struct hf_store *s, struct target *t, struct cell *cell, 
         write_chunks(s, t, at, bytes);
         return;
     }
-    if (len > value->len) {
-        memset(hf_buf_reserve(value, len - value->len), 0, len - value->len);
-        value->len = len;
+    old->value = bytes;
+    if (bytes.len != len) {
+        if (len > value->len) {
+            memset(hf_buf_reserve(value, len - value->len), 0, len - value->len);
+            value->len = len;
+        }
+        if (bytes.len != 0)
+            memcpy(value->data + at, bytes.ptr, bytes.len);
+        old->value = hf_buf_slice(value);
     }
-    if (bytes.len != 0)
-        memcpy(value->data + at, bytes.ptr, bytes.len);
-    old->value = hf_buf_slice(value);
     hf_store_put(s, t->name, old);
 }
 

@@ -30,6 +30,11 @@ struct hf_slice hf_store_read_string(struct hf_store *s, const struct hf_string 
 /* Copies those bytes to `to` instead. If that is NULL, it only counts them. */
 void hf_store_read_string_to(struct hf_store *s, const struct hf_string *string, uint64_t from, uint64_t n,
                              uint8_t *to);
+/* Shows them without a copy instead, as nonempty pieces in order. `at` is an offset in the string; the bytes between
+ * the pieces are zeros. cb must not call the store. Returns false if the store has failed. */
+typedef void (*hf_piece_cb)(void *data, uint64_t at, struct hf_slice piece);
+bool hf_store_visit_string(struct hf_store *s, const struct hf_string *string, uint64_t from, uint64_t n,
+                           hf_piece_cb cb, void *data);
 /* Returns the first n bytes, or all if there are fewer. That is enough for a comparison with n - 1 bytes. */
 static inline struct hf_slice hf_store_read_start(struct hf_store *s, const struct hf_string *string, uint64_t n)
 {

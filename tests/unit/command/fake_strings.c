@@ -25,6 +25,14 @@ void hf_store_read_string_to(struct hf_store *s, const struct hf_string *string,
         memcpy(to, hf_store_read_string(s, string, from, n).ptr, n);
 }
 
+bool hf_store_visit_string(struct hf_store *s, const struct hf_string *string, uint64_t from, uint64_t n,
+                           hf_piece_cb cb, void *data)
+{
+    if (n != 0)
+        cb(data, from, hf_store_read_string(s, string, from, n));
+    return true;
+}
+
 void hf_store_write_string(struct hf_store *s, struct hf_slice key, uint64_t version, uint64_t at,
                            struct hf_slice bytes)
 {
