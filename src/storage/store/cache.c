@@ -387,6 +387,8 @@ void cache_remove(struct row_cache *c, struct cell *cell)
     struct row *r = cell->row;
 
     HF_ASSERT(!row_is_frozen(c, r));
+    if (!r->is_node && r->rowid != 0 && (r->present || !row_is_clean(r))) /* the database may have the key */
+        c->has_all_keys = false;
     unmark_changed(c, r);
     heaps_remove(c, r);
     c->bytes -= r->size;

@@ -67,6 +67,7 @@ struct row_cache {
     bool is_saving;        /* a redo file has part of this generation */
     struct hf_buf removed; /* changed rows removed since its last piece; see redo_format.h */
     uint8_t generation;
+    bool has_all_keys;     /* a key that is not cached does not exist */
     struct due_rows due;   /* rows with their own expiry */
     struct due_rows items; /* collections with expiring items */
     struct leases *leases; /* each lease has a heap of its rows */

@@ -93,6 +93,9 @@ void hf_store_rest(struct hf_store *s)
     s->loaded = NULL;
     if (!s->in_entry)
         pages_rest(s);
+    /* Without changes, each cached row is a key of the state. */
+    if (!s->in_entry && s->err == 0 && s->cache.changed_bytes + s->cache.frozen_bytes == 0)
+        s->cache.has_all_keys = s->cache.keys.n == s->meta.keys;
     if (s->realms.is_used && !s->in_entry) {
         realms_rest(&s->realms);
         store_make_room(s, NULL); /* for the heads that were loaded */

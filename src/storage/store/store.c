@@ -118,6 +118,7 @@ void store_add(struct hf_store *s, const struct row *r)
 static void check_cache(struct hf_store *s, const struct row_cache *c)
 {
     const struct table *t = &c->keys;
+    uint64_t n_present = 0;
 
     cache_check(c);
     for (uint64_t i = 0; i >> t->bits == 0; i++) {
@@ -129,12 +130,14 @@ static void check_cache(struct hf_store *s, const struct row_cache *c)
         HF_ASSERT(store_cache_of(s, r) == c);
         if (!r->present)
             continue;
+        n_present++;
         HF_ASSERT(r->canon[20] >> DATABASE_BITS == hash_database(r->hash) % HF_DATABASES_MAX);
         if (row_is_clean(r))
             HF_ASSERT(((uint64_t)r->rowid & ~(uint64_t)STORE_ORDINAL_MAX) ==
                       (uint64_t)rowid_at(hash_database(r->hash),
                                          hash_group(r->hash, store_group_bits(s, hash_database(r->hash))), 0));
     }
+    HF_ASSERT(!c->has_all_keys || n_present == s->meta.keys);
 }
 
 void store_check(struct hf_store *s)
@@ -259,6 +262,8 @@ static bool is_known_absent(const struct hf_store *s, uint64_t hash, struct hf_s
 /* For a key that is not cached: whether the database is known to lack it. */
 static bool needs_no_lookup(struct hf_store *s, uint64_t hash)
 {
+    if (store_cache_at(s, hash_database(hash))->has_all_keys)
+        return true;
     if (!filter_is_absent(s, hash) && !ahead_is_absent(s, hash))
         return false;
     filter_learn(s);
@@ -563,6 +568,7 @@ void hf_store_clear(struct hf_store *s)
     s->old_caches = old;
     s->old_bytes += old->bytes - frozen;
     cache_init(&s->cache, &s->leases);
+    s->cache.has_all_keys = true;
     s->cache.generation = old->generation;
     s->cache.undo = old->undo;
     old->undo = (struct undo){0};

@@ -293,7 +293,8 @@ uint64_t store_scan_present(struct hf_store *s, uint64_t cursor, uint64_t count,
  * good hash an overflow is negligibly rare, even among a billion ranges. If one occurs, as with crafted collisions, the
  * number of places is doubled.
  *
- * The result depends only on the state and rnd, because replies may be stored in the state. */
+ * In an entry, the result depends only on the state and rnd, because replies may be stored in the state. Other reads
+ * use half as many places, with which one range in ten million overflows, or draw from the cells of the cache. */
 #define KEYS_A_RANGE 8u /* upper bound of the average */
 #define PLACES_A_KEY 8u
 #define DRAWS_MAX    500u /* exhausted only if nearly all keys have expired and await deletion */
@@ -324,7 +325,7 @@ static bool draw_key(struct hf_store *s, uint64_t rnd)
 
     while (keys >> bits >= KEYS_A_RANGE && positions >> bits > 1)
         bits++;
-    places = bits == 0 ? keys : PLACES_A_KEY * ((keys >> bits) + 1);
+    places = bits == 0 ? keys : (s->in_entry ? PLACES_A_KEY : PLACES_A_KEY / 2) * ((keys >> bits) + 1);
     hf_prng_seed(&prng, rnd);
     for (unsigned i = 0; i < DRAWS_MAX && s->err == 0 && !is_done; i++) {
         uint64_t width = positions >> bits, from = width * hf_prng_below(&prng, UINT64_C(1) << bits);
@@ -340,6 +341,31 @@ static bool draw_key(struct hf_store *s, uint64_t rnd)
     if (!is_done)
         s->scratch.len = 0;
     return s->scratch.len != 0;
+}
+
+#define CELLS_A_KEY_MAX 1024u
+
+/* The same with cells as places. */
+static bool draw_cached(struct hf_store *s, uint64_t rnd, struct hf_slice *key)
+{
+    const struct row_cache *c = store_cache(s);
+    struct hf_prng prng;
+
+    if (s->in_entry || s->err != 0 || !c->has_all_keys || hf_store_count(s) * CELLS_A_KEY_MAX >> c->keys.bits == 0)
+        return false;
+    hf_prng_seed(&prng, ~rnd); /* draw_key may follow, and must be independent */
+    for (unsigned i = 0; i < 4 * CELLS_A_KEY_MAX; i++) {
+        const struct cell *cell = &c->keys.cells[hf_prng_next(&prng) >> (64u - c->keys.bits)];
+
+        if (!cell->row || hash_database(cell->hash) != s->selected)
+            continue;
+        store_worked(s, WORK_VISIT_KEY);
+        if (cell->row->present && store_is_live(s, row_expires(cell->row))) {
+            *key = row_key(cell->row);
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool take_one(void *data, struct hf_slice key, const struct hf_row *row)
@@ -371,6 +397,8 @@ static bool may_draw(struct hf_store *s)
 
 bool hf_store_random(struct hf_store *s, uint64_t rnd, struct hf_slice *key)
 {
+    if (draw_cached(s, rnd, key))
+        return true;
     if (hf_store_count(s) == 0 || (!(may_draw(s) && draw_key(s, rnd)) && !next_key(s, rnd)))
         return false;
     *key = hf_slice(s->scratch.data + 4, s->scratch.len - 4);
