@@ -366,6 +366,23 @@ uint32_t item_seek(struct hf_slice leaf, uint64_t position, uint64_t *n)
     return node_order(leaf) == ORDER_SCORES ? seek_score(leaf, position, n) : seek_name(leaf, position, n);
 }
 
+uint32_t member_seek(struct hf_slice leaf, const struct item_sum *sum, bool has_scores, uint64_t position, uint64_t *n)
+{
+    bool is_by_score = node_order(leaf) == ORDER_SCORES;
+    uint64_t size =
+        (uint64_t)sum->longest + (is_by_score ? SCORE_BYTES + 3 : ITEM_HEADER + 4 + has_scores * SCORE_BYTES);
+    uint64_t mask = is_by_score ? UINT64_MAX : POSITION_LAST, low = 0;
+
+    /* Without an expiry, no item exceeds `size`, even a large one. If the total matches, all have exactly that size. */
+    if (sum->count - 1 >= leaf.len || sum->due != 0 || sum->count * size != leaf.len - 1)
+        return item_seek(leaf, position, n);
+    for (uint64_t left = sum->count; left > 1; left -= left / 2)
+        low += (hf_load_u64(leaf.ptr + 1 + (low + left / 2 - 1) * size) & mask) < position ? left / 2 : 0;
+    low += (hf_load_u64(leaf.ptr + 1 + low * size) & mask) < position;
+    *n += low;
+    return (uint32_t)(1 + low * size);
+}
+
 static void write_outside(struct hf_buf *to, const struct item *item)
 {
     hf_buf_put_u64(to, item->outside);

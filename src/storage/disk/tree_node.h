@@ -138,6 +138,8 @@ uint32_t element_skip(struct hf_slice leaf, const struct item_sum *sum, uint64_t
 /* Returns the offset of the first item at or after this position, and adds the number of skipped items to *n. In a list
  * it returns the first item. */
 uint32_t item_seek(struct hf_slice leaf, uint64_t position, uint64_t *n);
+/* The same for a set or a sorted set, given the sums of the leaf. It bisects if all members have the same length. */
+uint32_t member_seek(struct hf_slice leaf, const struct item_sum *sum, bool has_scores, uint64_t position, uint64_t *n);
 /* Appends an item in its leaf format. For a large item, item->outside must be the id of its tree node. */
 void item_write(struct hf_buf *to, const struct item *item);
 /* Also works for large items. */

@@ -1,6 +1,7 @@
 /* items.c: implements items.h, and keeps the row of a collection consistent with its tree. */
 #include "store/internal.h"
 
+#include "base/invariant.h"
 #include "base/mem.h"
 #include "store/deletions.h"
 
@@ -327,6 +328,7 @@ bool hf_store_item_put(struct hf_store *s, struct hf_slice key, enum hf_type typ
     if (!root)
         return false;
     HF_ASSERT(type == HF_TYPE_HASH || type == HF_TYPE_SET);
+    HF_INVARIANT(type == HF_TYPE_HASH || item->value.len == 0); /* member_seek relies on it */
     HF_ASSERT(item->expires_at_ms >= 0);
     HF_ASSERT(item->name.len + item->value.len <= HF_ITEM_BYTES_MAX);
     s->expiries_set += item->expires_at_ms != 0;

@@ -197,11 +197,36 @@ static int compare_name(struct hf_store *s, const struct item *item, struct hf_s
     return tree_item(s, item, &whole) ? hf_slice_cmp(whole.name, name) : 0;
 }
 
+/* The sums of the leaf at the end of the path, which must not be the root of a tree of scores. */
+static struct item_sum sum_of_leaf(const struct path *p)
+{
+    struct child child;
+
+    if (p->n == 1)
+        sum_read(row_value(p->at[0].row).ptr, &child.sum);
+    else
+        step_child(&p->at[p->n - 2], p->at[p->n - 2].index, &child);
+    return child.sum;
+}
+
+/* Returns the offset of the first item at or after this position in that leaf, and adds to the rank. */
+static uint32_t seek_in_leaf(struct path *p, uint64_t position)
+{
+    struct hf_slice leaf = step_body(&p->at[p->n - 1]);
+    enum hf_type type = row_type(p->at[0].row);
+    struct item_sum sum;
+
+    if ((type != HF_TYPE_SET && type != HF_TYPE_ZSET) || (p->n == 1 && node_order(leaf) != ORDER_NAMES))
+        return item_seek(leaf, position, &p->rank);
+    sum = sum_of_leaf(p);
+    return member_seek(leaf, &sum, type == HF_TYPE_ZSET, position, &p->rank);
+}
+
 /* Searches the leaf at the end of the path. After the last item, only item.at and item.size are set. */
 static void find_in_leaf(struct hf_store *s, struct path *p, uint64_t position, const struct hf_slice *name)
 {
     struct hf_slice leaf = step_body(&p->at[p->n - 1]);
-    uint32_t at = item_seek(leaf, position, &p->rank);
+    uint32_t at = seek_in_leaf(p, position);
 
     while (item_read(leaf, at, &p->item)) {
         int order = p->item.position < position ? -1 : p->item.position > position;
@@ -261,18 +286,6 @@ bool tree_find_from(struct hf_store *s, struct row *root, uint64_t position, str
     }
     find_in_leaf(s, out, position, NULL);
     return out->is_found;
-}
-
-/* The sums of the leaf at the end of the path, which must not be the root of a tree of scores. */
-static struct item_sum sum_of_leaf(const struct path *p)
-{
-    struct child child;
-
-    if (p->n == 1)
-        sum_read(row_value(p->at[0].row).ptr, &child.sum);
-    else
-        step_child(&p->at[p->n - 2], p->at[p->n - 2].index, &child);
-    return child.sum;
 }
 
 bool tree_find_rank(struct hf_store *s, struct row *root, uint64_t rank, struct path *out)
@@ -436,7 +449,7 @@ bool tree_find_bound(struct hf_store *s, struct row *root, const struct hf_bound
     if (is_behind_all(s, bound, out, &out->rank))
         return end_at_gap(out, (uint32_t)leaf.len) && s->err == 0;
     out->rank = 0;
-    at = item_seek(leaf, bound->place, &out->rank);
+    at = seek_in_leaf(out, bound->place);
     while (item_read(leaf, at, &out->item)) {
         if (!is_behind(s, bound, out->item.position, &out->item)) {
             out->is_found = bound->has_name && !bound->is_after && out->item.position == bound->place &&
