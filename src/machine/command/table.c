@@ -474,6 +474,10 @@ bool hf_command_next_key(const struct hf_command *cmd, const struct hf_args *arg
         return next_stream(cmd, args, at);
     if (!hf_command_has_keys(cmd))
         return false;
+    if ((cmd->keys.first | cmd->keys.store_from) == 0 && cmd->keys.step <= 1) { /* scripts have many other arguments */
+        *at = 1 + (*at > (uint32_t)cmd->keys.count_at ? *at : (uint32_t)cmd->keys.count_at);
+        return *at < args->n && is_counted_key(cmd, args, *at);
+    }
     while (++*at < args->n)
         if (is_key(cmd, args, *at))
             return true;

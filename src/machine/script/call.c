@@ -31,6 +31,7 @@
 
 #include <inttypes.h>
 #include <openssl/evp.h>
+#include <pthread.h>
 #include <stdio.h>
 
 #define ERR_READ_ONLY "ERR Write commands are not allowed from read-only scripts."
@@ -656,9 +657,20 @@ bool script_next_word(struct hf_slice *words, struct hf_slice *word)
     return word->len != 0;
 }
 
+static EVP_MD *sha1;
+
+static void fetch_sha1(void)
+{
+    sha1 = EVP_MD_fetch(NULL, "SHA1", NULL);
+}
+
+/* With EVP_sha1(), each call would search for the algorithm, which takes longer than hashing a short script. */
 void script_hash(struct hf_slice text, uint8_t id[SCRIPT_ID_BYTES])
 {
-    if (EVP_Digest(text.ptr, text.len, id, NULL, EVP_sha1(), NULL) != 1)
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+    pthread_once(&once, fetch_sha1);
+    if (sha1 == NULL || EVP_Digest(text.ptr, text.len, id, NULL, sha1, NULL) != 1)
         hf_fatal("SHA-1, which names scripts, is not available in this system's libcrypto");
 }
 

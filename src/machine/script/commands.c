@@ -251,17 +251,19 @@ static int plan_eval(struct hf_plan *plan, const struct hf_args *args)
 /* Unlike hf_parse_hex, this also accepts the bytes 0x10 to 0x19 as digits. */
 static bool read_id(struct hf_slice text, uint8_t id[SCRIPT_ID_BYTES])
 {
-    if (text.len != 2 * SCRIPT_ID_BYTES)
-        return false;
-    for (size_t i = 0; i < text.len; i++) {
-        uint8_t c = text.ptr[i] | 0x20;
-        int digit = c >= '0' && c <= '9' && text.ptr[i] <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+    uint8_t digits[2 * SCRIPT_ID_BYTES], is_wrong = 0;
 
-        if (digit < 0)
-            return false;
-        id[i / 2] = (uint8_t)(i % 2 == 0 ? digit << 4 : id[i / 2] | digit);
+    if (text.len != sizeof digits)
+        return false;
+    for (size_t i = 0; i < sizeof digits; i++) { /* without branches, so that it is vectorized */
+        uint8_t c = text.ptr[i] | 0x20;
+
+        is_wrong |= ((uint8_t)(c - '0') > 9) & ((uint8_t)(c - 'a') > 5);
+        digits[i] = (uint8_t)((c & 15) + (c > '9' ? 9 : 0));
     }
-    return true;
+    for (size_t i = 0; i < SCRIPT_ID_BYTES; i++)
+        id[i] = (uint8_t)(digits[2 * i] << 4 | digits[2 * i + 1]);
+    return !is_wrong;
 }
 
 static int plan_evalsha(struct hf_plan *plan, const struct hf_args *args)

@@ -20,6 +20,7 @@
 #include "script/spellings.h"
 #include "store/meter.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/util.h"
 
@@ -410,8 +411,7 @@ bool hf_script_copy_row(struct hf_store *to, struct hf_slice name, struct hf_sli
 static bool load(struct hf_store *store, struct hf_table *spellings, struct hf_slice code, bool may_replace,
                  struct hf_slice *name, struct hf_reply *err)
 {
-    uint8_t id[SCRIPT_ID_BYTES];
-    struct script_code parsed = {.id = hf_slice(id, sizeof id), .is_library = true};
+    struct script_code parsed = {.is_library = true};
     struct found found = {0};
     struct hf_buf old = {0};
     struct library library;
@@ -428,7 +428,6 @@ static bool load(struct hf_store *store, struct hf_table *spellings, struct hf_s
         hf_reply_errorf(err, "ERR Library '%.*s' already exists", (int)name->len, (const char *)name->ptr);
         return false;
     }
-    script_hash(code, id);
     is_right = script_load(&parsed, note_function, &found, &steps, err);
     if (hf_store_charge(store, steps) && is_right) {
         if (found.n == 0)
@@ -591,7 +590,7 @@ static int plan_fcall(struct hf_plan *plan, const struct hf_args *args)
 static void call(struct hf_store *store, struct hf_apply_ctx *cx, struct hf_read_ctx *read, struct script_request *r,
                  struct hf_slice name, struct hf_reply *out)
 {
-    uint8_t id[SCRIPT_ID_BYTES];
+    uint8_t id[SCRIPT_ID_BYTES] = {0};
     char text[SCRIPT_NAME_MAX + 1];
     struct library library;
     struct function f;
@@ -613,10 +612,13 @@ static void call(struct hf_store *store, struct hf_apply_ctx *cx, struct hf_read
         script_note_reader(hf_store_entered(store), 'f', name, (f.flags & SCRIPT_NO_WRITES) != 0);
     memcpy(text, f.name.ptr, f.name.len);
     text[f.name.len] = 0;
-    hf_buf_put(&code, library.code.ptr, library.code.len); /* a read may pause, and others change it */
-    script_hash(hf_buf_slice(&code), id);
+    hf_store_u64(id, hf_hash64(library.name.ptr, library.name.len, 0));
+    if (!cx) { /* a read may pause, and others change it */
+        hf_buf_put(&code, library.code.ptr, library.code.len);
+        library.code = hf_buf_slice(&code);
+    }
     r->code = (struct script_code){.id = hf_slice(id, sizeof id), .is_library = true};
-    (void)script_first_line(hf_buf_slice(&code), &words, &r->code.text);
+    (void)script_first_line(library.code, &words, &r->code.text);
     r->function = r->name = text;
     if (cx)
         (void)script_apply(cx, r, out);

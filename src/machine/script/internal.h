@@ -48,7 +48,7 @@ struct compiled {
     uint8_t id[20];
     const struct sandbox *sandbox;
     bool is_there, counts_collector, counts_chains, is_library, is_of_tenants;
-    struct hf_buf text; /* only with is_of_tenants */
+    struct hf_buf text; /* only with is_library or is_of_tenants */
     uint64_t used;      /* greater = more recently used */
     uint64_t steps;     /* of loading it */
     uint32_t longest_chain;

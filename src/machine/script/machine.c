@@ -372,14 +372,15 @@ static void forget(struct machine *m, struct compiled *c)
 }
 
 /* Tenants share compiled code, because many run the same libraries. They do not trust each other, and SHA-1 has
- * collisions, so the text is compared too. */
+ * collisions, so the text is compared too. For a library, that is much faster than computing its SHA-1 for each call.
+ */
 static bool is_compiled(const struct compiled *c, const struct script_code *code)
 {
     if (!c->is_there || memcmp(c->id, code->id.ptr, sizeof c->id) != 0 ||
         c->counts_collector != code->counts_collector || c->counts_chains != code->counts_chains ||
-        c->is_of_tenants != (code->realm != 0))
+        c->is_of_tenants != (code->realm != 0) || c->is_library != code->is_library)
         return false;
-    return !c->is_of_tenants || (c->is_library == code->is_library && hf_slice_eq(hf_buf_slice(&c->text), code->text));
+    return !(c->is_of_tenants || c->is_library) || hf_slice_eq(hf_buf_slice(&c->text), code->text);
 }
 
 /* The place of this code, which may be there already, or one that was free or unused for longest. */
@@ -404,7 +405,7 @@ static void keep_compiled(struct machine *m, struct compiled *c, const struct sc
     memcpy(c->id, code->id.ptr, sizeof c->id);
     c->is_library = code->is_library;
     c->is_of_tenants = code->realm != 0;
-    if (c->is_of_tenants)
+    if (c->is_of_tenants || c->is_library)
         hf_buf_put(&c->text, code->text.ptr, code->text.len);
     c->is_there = true;
     c->sandbox = m->sandbox;

@@ -29,7 +29,7 @@
 
 /* The source of a script or of a function library. */
 struct script_code {
-    struct hf_slice id;   /* unique: the SHA-1 of the text */
+    struct hf_slice id;   /* the SHA-1 of a script, or any hash of as many bytes for a library */
     struct hf_slice text; /* without the #! line, but with its line break */
     uint64_t realm;       /* in which it runs */
     bool is_library;
