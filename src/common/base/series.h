@@ -19,9 +19,11 @@ void hf_stats_set_series(struct hf_stats *st, const char *name, const char *labe
 void hf_stats_counters(struct hf_stats *st, const char *name, void (*cb)(void *arg, const char *labels, uint64_t value),
                        void *arg);
 
-/* Calls cb for each counter and gauge without labels whose name has this prefix. The value of a counter is that since
- * the mark. cb must not register a metric. Thread-safe. */
+/* Calls cb for each counter and gauge without labels whose name has this prefix, which must not be empty. The value of
+ * a counter is that since the mark. cb must not register a metric. Thread-safe. */
 void hf_stats_values(struct hf_stats *st, const char *prefix, void (*cb)(void *arg, const char *name, int64_t value),
                      void *arg);
+/* Appends those metrics as lines of INFO, ignoring the mark, and the sum and the count of such histograms. */
+void hf_stats_put_info(struct hf_stats *st, const char *prefix, struct hf_buf *out);
 
 #endif

@@ -19,6 +19,7 @@ struct metric {
     struct hf_table_link link;
     struct metric *next, *next_of_name; /* order of registration */
     struct metric *last_of_name;        /* NULL unless this is the first */
+    struct metric *next_name;           /* likewise; the first of the next name */
     const char *name, *help;
     char *labels; /* "" = none */
     enum metric_kind kind;
@@ -77,17 +78,17 @@ struct hf_examples *hf_stats_examples(struct hf_stats *st)
 
 static void append(struct hf_stats *st, struct metric *m)
 {
-    struct metric *first = st->first;
+    struct metric **first = &st->first;
 
-    while (first != NULL && (first->last_of_name == NULL || strcmp(first->name, m->name) != 0))
-        first = first->next;
-    if (first != NULL) {
-        HF_ASSERT(first->kind == m->kind); /* one name, one type, whatever the labels */
-        first->last_of_name->next_of_name = m;
-        first->last_of_name = m;
+    while (*first != NULL && strcmp((*first)->name, m->name) != 0)
+        first = &(*first)->next_name;
+    if (*first != NULL) {
+        HF_ASSERT((*first)->kind == m->kind); /* one name, one type, whatever the labels */
+        (*first)->last_of_name->next_of_name = m;
     } else {
-        m->last_of_name = m;
+        *first = m;
     }
+    (*first)->last_of_name = m;
     *st->last = m;
     st->last = &m->next;
 }
@@ -387,17 +388,8 @@ static const char *kind_name(enum metric_kind kind)
 
 void hf_stats_prometheus(struct hf_stats *st, struct hf_buf *out)
 {
-    hf_stats_prometheus_of(st, "", out);
-}
-
-void hf_stats_prometheus_of(struct hf_stats *st, const char *prefix, struct hf_buf *out)
-{
-    size_t n = strlen(prefix);
-
     pthread_mutex_lock(&st->lock);
-    for (const struct metric *m = st->first; m != NULL; m = m->next) {
-        if (m->last_of_name == NULL || strncmp(m->name, prefix, n) != 0)
-            continue;
+    for (const struct metric *m = st->first; m != NULL; m = m->next_name) {
         hf_buf_printf(out, "# HELP holdfast_%s %s\n# TYPE holdfast_%s %s\n", m->name, m->help, m->name,
                       kind_name(m->kind));
         for (const struct metric *same = m; same != NULL; same = same->next_of_name)
@@ -416,19 +408,50 @@ void hf_stats_counters(struct hf_stats *st, const char *name, void (*cb)(void *a
     pthread_mutex_unlock(&st->lock);
 }
 
+/* Returns the metric without labels of the next name with this prefix, or NULL. *at is the first metric of a name. */
+static const struct metric *next_plain(const struct metric **at, const char *prefix)
+{
+    while (*at != NULL) {
+        const struct metric *m = *at;
+
+        *at = m->next_name;
+        if (m->name[0] != prefix[0] || strncmp(m->name, prefix, strlen(prefix)) != 0)
+            continue;
+        for (; m != NULL; m = m->next_of_name)
+            if (!*m->labels)
+                return m;
+    }
+    return NULL;
+}
+
 void hf_stats_values(struct hf_stats *st, const char *prefix, void (*cb)(void *arg, const char *name, int64_t value),
                      void *arg)
 {
-    size_t n = strlen(prefix);
-
     pthread_mutex_lock(&st->lock);
-    for (const struct metric *m = st->first; m != NULL; m = m->next) {
-        if (strncmp(m->name, prefix, n) != 0 || *m->labels)
-            continue;
+    for (const struct metric *at = st->first, *m; (m = next_plain(&at, prefix)) != NULL;) {
         if (m->kind == METRIC_COUNTER)
             cb(arg, m->name, (int64_t)hf_counter_since_mark(&m->counter));
         else if (m->kind == METRIC_GAUGE)
             cb(arg, m->name, hf_gauge_get(&m->gauge));
+    }
+    pthread_mutex_unlock(&st->lock);
+}
+
+void hf_stats_put_info(struct hf_stats *st, const char *prefix, struct hf_buf *out)
+{
+    char sum[48];
+
+    pthread_mutex_lock(&st->lock);
+    for (const struct metric *at = st->first, *m; (m = next_plain(&at, prefix)) != NULL;) {
+        if (m->kind == METRIC_COUNTER) {
+            hf_buf_printf(out, "%s:%" PRIu64 "\r\n", m->name, hf_counter_get(&m->counter));
+        } else if (m->kind == METRIC_GAUGE) {
+            hf_buf_printf(out, "%s:%" PRId64 "\r\n", m->name, hf_gauge_get(&m->gauge));
+        } else if (m->kind == METRIC_HISTOGRAM) {
+            format_us(sum, sizeof sum, load(&m->histogram.sum_us), is_in_seconds(m));
+            hf_buf_printf(out, "%s_sum:%s\r\n%s_count:%" PRIu64 "\r\n", m->name, sum, m->name,
+                          load(&m->histogram.count));
+        }
     }
     pthread_mutex_unlock(&st->lock);
 }

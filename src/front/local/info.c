@@ -40,14 +40,33 @@ struct info {
     struct hf_buf text;
 };
 
+/* INFO has hundreds of lines, and printf would take most of its time. */
+static void put_line(struct info *info, const char *name, struct hf_slice v)
+{
+    hf_buf_put(&info->text, name, strlen(name));
+    hf_buf_put_u8(&info->text, ':');
+    hf_buf_put(&info->text, v.ptr, v.len);
+    hf_buf_put(&info->text, "\r\n", 2);
+}
+
+static void put_metric(void *info, const char *name, int64_t value)
+{
+    char text[24];
+
+    put_line(info, name, hf_slice(text, hf_format_int64(text, value)));
+}
+
 static void put(struct info *info, const char *name, uint64_t v)
 {
-    hf_buf_printf(&info->text, "%s:%" PRIu64 "\r\n", name, v);
+    if (v <= INT64_MAX)
+        put_metric(info, name, (int64_t)v);
+    else
+        hf_buf_printf(&info->text, "%s:%" PRIu64 "\r\n", name, v);
 }
 
 static void put_text(struct info *info, const char *name, const char *v)
 {
-    hf_buf_printf(&info->text, "%s:%s\r\n", name, v);
+    put_line(info, name, hf_slice_str(v ? v : ""));
 }
 
 /* "1.50M", as Redis prints sizes for people. */
@@ -75,11 +94,6 @@ static uint64_t counter(const struct info *info, const char *name, const char *h
 static uint64_t gauge(const struct info *info, const char *name, const char *help)
 {
     return (uint64_t)hf_gauge_get(hf_stats_gauge(info->st->stats, name, NULL, help));
-}
-
-static void put_metric(void *arg, const char *name, int64_t value)
-{
-    hf_buf_printf(&((struct info *)arg)->text, "%s:%" PRId64 "\r\n", name, value);
 }
 
 /* ---- sections ------------------------------------------------------------------------------------ */
@@ -372,13 +386,8 @@ static void put_keyspace(struct info *info)
     }
 }
 
-/* Every store_* figure of the registry, whatever the store counts: its lines without labels in Prometheus form. */
 static void put_store(struct info *info)
 {
-    static const char prefix[] = "holdfast_store_";
-    struct hf_buf all = {0};
-    const char *p, *end;
-
     put(info, "store_keys", hf_store_meta(info->cx->store)->keys);
     put(info, "store_applied_index", hf_store_meta(info->cx->store)->applied_index);
     put(info, "store_durable_index", hf_store_durable_index(info->cx->store));
@@ -390,28 +399,7 @@ static void put_store(struct info *info)
     put(info, "disk_free_bytes", info->st->disk_free_bytes);
     put(info, "disk_stopped_following",
         gauge(info, "disk_stopped_following", "1 while this node has stopped following because its disk space is low"));
-    hf_stats_prometheus_of(info->st->stats, "store_", &all);
-    p = all.len != 0 ? (const char *)all.data : "";
-    end = p + all.len;
-    while (p < end) {
-        const char *line_end = memchr(p, '\n', (size_t)(end - p));
-        const char *space;
-        size_t n;
-
-        if (line_end == NULL)
-            line_end = end;
-        n = (size_t)(line_end - p);
-        space = memchr(p, ' ', n);
-        if (n > sizeof(prefix) && memcmp(p, prefix, sizeof(prefix) - 1) == 0 && space != NULL &&
-            memchr(p, '{', n) == NULL) {
-            const char *name = p + strlen("holdfast_");
-
-            hf_buf_printf(&info->text, "%.*s:%.*s\r\n", (int)(space - name), name, (int)(line_end - space - 1),
-                          space + 1);
-        }
-        p = line_end + 1;
-    }
-    hf_buf_free(&all);
+    hf_stats_put_info(info->st->stats, "store_", &info->text);
 }
 
 static void put_raft_fields(struct info *info, bool with_digest)

@@ -67,9 +67,8 @@ static void check_admission(const struct hf_server *s, struct hf_node_status *st
 }
 
 /* The HTTP port shows `problem` and `warning` without a login, so they must name no user, tenant or data. */
-struct hf_node_status *hf_server_status(void *data)
+static struct hf_node_status *describe(struct hf_server *s)
 {
-    struct hf_server *s = data;
     struct hf_node_status *st = hf_replica_status_new(s->node);
     char plain[HF_CONFIG_LISTEN_BYTES];
 
@@ -90,8 +89,6 @@ struct hf_node_status *hf_server_status(void *data)
     st->blocked_clients = s->node ? hf_dispatcher_blocked(hf_replica_dispatcher(s->node)) : 0;
     st->blocked_clients += s->kafka ? hf_kafka_blocked(s->kafka) : 0;
     st->maxclients = s->config.maxclients;
-    list_threads(s, st);
-    hf_memory_resident(&st->rss_bytes, &st->rss_peak_bytes);
     st->database_bytes =
         (uint64_t)hf_gauge_get(hf_stats_gauge(s->stats, "store_database_bytes", NULL, "Size of the database file"));
     st->config_file = s->config.config_file;
@@ -108,12 +105,22 @@ struct hf_node_status *hf_server_status(void *data)
     return st;
 }
 
+struct hf_node_status *hf_server_status(void *data)
+{
+    struct hf_node_status *st = describe(data);
+
+    list_threads(data, st);
+    hf_memory_resident(&st->rss_bytes, &st->rss_peak_bytes);
+    return st;
+}
+
+/* Logins and HELLO come here, so it omits the threads and the resident memory, which take many system calls. */
 static const struct hf_node_status *lend_status(void *data)
 {
     struct hf_server *s = data;
 
     hf_free(s->last_status);
-    s->last_status = hf_server_status(s);
+    s->last_status = describe(s);
     return s->last_status;
 }
 

@@ -2,6 +2,7 @@
 #include "test_base.h"
 
 #include "base/mem.h"
+#include "base/series.h"
 #include "base/stats.h"
 #include "base/util.h"
 
@@ -24,17 +25,21 @@ START_TEST(test_same_name_same_metric)
 }
 END_TEST
 
-START_TEST(test_prometheus_text_of_a_prefix)
+START_TEST(test_info_of_a_prefix)
 {
     struct hf_stats *st = hf_stats_new();
     struct hf_buf out = {0};
 
     hf_gauge_set(hf_stats_gauge(st, "store_rows", NULL, "Rows."), 1);
     hf_gauge_set(hf_stats_gauge(st, "restored", NULL, "Other."), 2);
-    hf_stats_prometheus_of(st, "store_", &out);
+    hf_counter_add(hf_stats_counter(st, "store_reads", "kind=\"a\"", "Reads."), 3);
+    hf_counter_add(hf_stats_counter(st, "store_reads", NULL, "Reads."), 4);
+    hf_histogram_record(hf_stats_histogram(st, "store_commit_seconds", NULL, "Commits."), 1500);
+    hf_stats_mark(st);
+    hf_stats_put_info(st, "store_", &out);
     hf_buf_put_u8(&out, 0);
-    ck_assert_str_eq((char *)out.data,
-                     "# HELP holdfast_store_rows Rows.\n# TYPE holdfast_store_rows gauge\nholdfast_store_rows 1\n");
+    ck_assert_str_eq((char *)out.data, "store_rows:1\r\nstore_reads:4\r\nstore_commit_seconds_sum:0.001500\r\n"
+                                       "store_commit_seconds_count:1\r\n");
     hf_buf_free(&out);
     hf_stats_free(st);
 }
@@ -216,7 +221,7 @@ TCase *stats_case(void)
 
     tcase_add_test(tc, test_same_name_same_metric);
     tcase_add_test(tc, test_prometheus_text);
-    tcase_add_test(tc, test_prometheus_text_of_a_prefix);
+    tcase_add_test(tc, test_info_of_a_prefix);
     tcase_add_test(tc, test_quantiles);
     tcase_add_test(tc, test_extremes_fall_into_the_last_bucket);
     tcase_add_test(tc, test_since_the_mark);
