@@ -15,3 +15,5 @@ test('property_rebalance', property_rebalance, args: ['1', '200'], suite: 'prope
 property_meter = executable('property_meter', files('meter.c'), link_args: '-Wl,--wrap=hf_store_swap_meter',
   dependencies: [apply_dep, local_dep])
 test('property_meter', property_meter, suite: 'property', timeout: 300)
+property_fast_paths = executable('property_fast_paths', files('fast_paths.c'), dependencies: [apply_dep, local_dep])
+test('property_fast_paths', property_fast_paths, suite: 'property', timeout: 300)
