@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define TRANSCRIPT_HASH UINT64_C(0x5d023b40f7789a4f)
+#define TRANSCRIPT_HASH UINT64_C(0x8ba55fc67bca90f7)
 #define ROUNDS          20000u
 #define WORDS_MAX       1024u
 #define DENSE_BYTES     (HF_REGISTERS / 4 * 3)
@@ -87,10 +87,24 @@ static void check_registers(const struct hf_loops *loops)
     }
 }
 
+/* Any bytes. The transcript below tests the meaning. */
+static void check_runs(const struct hf_loops *loops)
+{
+    uint8_t bytes[200];
+    struct hf_slice runs = hf_slice(bytes + 2, below(sizeof bytes - 4));
+
+    fill(bytes, sizeof bytes);
+    for (size_t i = 0, step = 1 + below(3); i < sizeof bytes; i += step)
+        bytes[i] |= 0x83;
+    require(loops->measure_runs(runs) == hf_loops_plain.measure_runs(runs), "measure_runs differs");
+}
+
 static void check_loops(const struct hf_loops *loops)
 {
-    for (unsigned i = 0; i < 1000; i++)
+    for (unsigned i = 0; i < 1000; i++) {
         check_bits(loops);
+        check_runs(loops);
+    }
     for (unsigned i = 0; i < 10; i++)
         check_registers(loops);
 }
@@ -152,10 +166,11 @@ static void put_sparse(struct hf_buf *to)
 {
     unsigned zeros_max = 2u << below(12), values = 1 + below(3), odds = below(3) == 0 ? 300 : UINT32_MAX;
     unsigned full = 2970 + below(40), last = 99;
+    bool is_cut = below(10) == 0; /* the run of the last register lacks its second byte */
 
     hf_buf_put(to, "HYLL\1\0\0\0\1\0\0\0\0\0\0", 15);
     hf_buf_put_u8(to, below(8) == 0 ? 0 : 0x80);
-    for (unsigned left = HF_REGISTERS, n; left != 0; left -= n) {
+    for (unsigned left = HF_REGISTERS - is_cut, n; left != 0; left -= n) {
         bool is_full = to->len > full && last != 0;
         unsigned value = is_full ? 0 : below(values + 1);
 
@@ -169,8 +184,8 @@ static void put_sparse(struct hf_buf *to)
             hf_buf_put_u8(to, (uint8_t)(0x40 | (n - 1) >> 8));
         hf_buf_put_u8(to, (uint8_t)(value != 0 ? 0x80 | (value - 1) << 2 | (n - 1) : n - 1));
     }
-    if (below(20) == 0)
-        to->len--;
+    if (is_cut)
+        hf_buf_put_u8(to, 0x40);
     else if (below(20) == 0)
         hf_buf_put_u8(to, (uint8_t)below(256));
 }
@@ -298,6 +313,9 @@ static void run_commands(const char *path)
             require(hf_store_commit(store) == 0, "the commit has failed");
         run(commands[below(sizeof commands / sizeof commands[0])]);
     }
+    set(HF_SETTING_STEPS, 1u << 30);
+    for (unsigned i = 0; i < ROUNDS; i++) /* few elements fall on the edge of a run */
+        run(i % 8 == 0 ? "SET p0 H" : "PFADD p0 N");
     hf_store_close(store);
 }
 
@@ -317,7 +335,7 @@ int main(void)
     hf_commands_init();
     hf_prng_seed(&prng, 2);
     run_commands(path);
-    for (const char *const *end = (const char *const[]){"", "-wal", "-shm", NULL}; *end; end++) {
+    for (const char *const *end = (const char *const[]){"", "-synced", NULL}; *end; end++) {
         snprintf(path, sizeof path, "%s/state.db%s", dir, *end);
         (void)unlink(path);
     }

@@ -65,7 +65,7 @@ static struct hf_slice function_row(const struct hf_store *store, uint8_t to[NAM
     return row;
 }
 
-static struct function next_function(struct hf_reader *in)
+static inline struct function next_function(struct hf_reader *in)
 {
     struct function f = {.name = hf_read_slice(in)};
 

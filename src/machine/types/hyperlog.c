@@ -19,6 +19,7 @@
 #include "types/collection.h"
 
 #include "base/hash.h"
+#include "base/util.h"
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
@@ -91,16 +92,16 @@ struct run {
     uint32_t value, n;
 };
 
-/* Reads the run at this offset. Its kind is unpredictable, so there are no branches. If its second byte is missing, *at
- * passes the end. */
-static inline struct run read_run(struct hf_slice runs, size_t *at)
+/* Reads the run at this offset. If its second byte is missing, *at passes the end. */
+static struct run read_run(struct hf_slice runs, size_t *at)
 {
-    uint32_t first = runs.ptr[*at], is_value = first >> 7, is_long = first >> 6 == 1;
-    uint32_t second = runs.ptr[*at + (*at + 1 < runs.len)];
+    uint32_t first = runs.ptr[(*at)++];
 
-    *at += 1 + is_long;
-    return (struct run){((first >> 2 & 31) + 1) & -is_value,
-                        ((first & 63 >> 4 * is_value) << 8 * is_long | (second & -is_long)) + 1};
+    if (first & 0x80)
+        return (struct run){(first >> 2 & 31) + 1, (first & 3) + 1};
+    if (!(first & 0x40))
+        return (struct run){0, first + 1};
+    return (struct run){0, ((first & 63) << 8 | (++*at <= runs.len ? runs.ptr[*at - 1] : 0)) + 1};
 }
 
 /* Appends any number of equal registers. */
@@ -191,25 +192,25 @@ struct place {
     uint32_t first; /* its first register */
 };
 
-/* Finds the run before that of this register, or the first. False: put_sparse would not have written these runs. */
+#define MEASURED_BYTES 64u
+
+/* Finds a run shortly before this register, or the first. False: put_sparse would not have written these runs. */
 static bool find_run(struct hf_slice runs, uint32_t wanted, struct place *before)
 {
-    struct place now = {0}, last = {0};
-    uint32_t open = N_VALUES, is_odd = 0; /* open: the value of the last run, if it could be longer */
+    uint8_t padded[2 + SPARSE_BYTES_MAX + 2], *bytes = padded + 2;
+    uint32_t first = 0;
 
-    while (now.offset < runs.len) {
-        if (now.first <= wanted) {
-            *before = last;
-            last = now;
-        }
-        size_t offset = now.offset;
-        struct run run = read_run(runs, &now.offset);
-
-        is_odd |= (run.value == open) | ((now.offset - offset == 2) != (run.n > SHORT_ZEROS_MAX));
-        open = run.value | ((run.value != 0) & (run.n == SPARSE_RUN_MAX)) * N_VALUES;
-        now.first += run.n;
+    if (runs.len > SPARSE_BYTES_MAX)
+        return false;
+    memcpy(bytes, runs.ptr, runs.len);
+    padded[0] = padded[1] = bytes[runs.len] = bytes[runs.len + 1] = 0xff;
+    for (size_t at = 0; at < runs.len; at += MEASURED_BYTES) {
+        if (first < wanted && padded[at + 1] >> 6 != 1) /* it is not in the middle of a run */
+            *before = (struct place){at, first};
+        first += hf_loops()->measure_runs(hf_slice(bytes + at, hf_min_u64(runs.len - at, MEASURED_BYTES)));
     }
-    return !is_odd && now.first == N_REGISTERS && now.offset == runs.len;
+    /* The last run must have its second byte. */
+    return first == N_REGISTERS && (bytes[runs.len - 1] >> 6 != 1 || padded[runs.len] >> 6 == 1);
 }
 
 static void join_run(struct hf_buf *string, struct run *open, struct run next)

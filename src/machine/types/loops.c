@@ -92,4 +92,31 @@ static void put_dense(uint8_t *restrict dense, const uint8_t *restrict registers
     }
 }
 
-const struct hf_loops HF_LOOPS = {count_bits, combine, note_common, merge_dense, put_dense};
+static uint8_t is_long(uint8_t first)
+{
+    return (first & 0xc0) == 0x40;
+}
+
+/* In the shortest encoding, a run of two bytes follows a value. The two bytes before a byte thus show whether it is the
+ * second of such a run, and all bytes can be examined independently. */
+static uint32_t measure_runs(struct hf_slice runs)
+{
+    uint32_t n = 0;
+    uint8_t is_odd = 0;
+
+    for (size_t i = 0; i < runs.len; i++) {
+        const uint8_t *p = runs.ptr + i;
+        uint8_t byte = p[0], next = p[1], is_first = (is_long(p[-1]) & (is_long(p[-2]) ^ 1)) ^ 1;
+        uint8_t is_value = byte >= 0x80, is_short = byte < 0x40, is_two = is_long(byte);
+        uint8_t low = (uint8_t)(is_first ? (is_value ? byte & 3 : is_short ? byte : 0) + 1 : byte);
+        uint8_t high = is_first & is_two ? byte & 63 : 0;
+
+        n += (uint16_t)(high << 8 | low);
+        is_odd |=
+            is_first & ((is_value & ((byte & 3) != 3) & ((uint8_t)(byte ^ next) < 4)) | (is_short & (next < 0x80)) |
+                        (is_two & ((p[2] < 0x80) | ((byte == 0x40) & (next < 0x40)))));
+    }
+    return is_odd ? HF_REGISTERS + 1 : n;
+}
+
+const struct hf_loops HF_LOOPS = {count_bits, combine, note_common, merge_dense, put_dense, measure_runs};

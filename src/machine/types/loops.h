@@ -25,6 +25,10 @@ struct hf_loops {
     void (*merge_dense)(uint8_t *registers, const uint8_t *dense);
     /* The two bytes after `dense` are overwritten. */
     void (*put_dense)(uint8_t *dense, const uint8_t *registers);
+    /* Counts the registers that these bytes of a sparse HyperLogLog cover. Returns more than HF_REGISTERS if a run
+     * could be joined with the next, or be shorter in bytes. It reads two bytes on each side, which at the ends of all
+     * runs must be 0xff. */
+    uint32_t (*measure_runs)(struct hf_slice runs);
 };
 
 extern const struct hf_loops hf_loops_plain, hf_loops_avx2, hf_loops_avx512; /* the last two only on x86-64 */
