@@ -55,7 +55,6 @@
 #define ERR_NO_MAGIC "WRONGTYPE Key is not a valid HyperLogLog string value."
 #define ERR_DAMAGED  "INVALIDOBJ Corrupted HLL object detected"
 _Static_assert(KEYS_MAX == 16384, "the text above names the limit");
-
 _Static_assert(N_REGISTERS == HF_REGISTERS, "the loops cover all registers");
 
 enum form { DENSE = 0, SPARSE = 1 };

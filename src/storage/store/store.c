@@ -262,9 +262,8 @@ static bool is_known_absent(const struct hf_store *s, uint64_t hash, struct hf_s
 /* For a key that is not cached: whether the database is known to lack it. */
 static bool needs_no_lookup(struct hf_store *s, uint64_t hash)
 {
-    if (store_cache_at(s, hash_database(hash))->has_all_keys)
-        return true;
-    if (!filter_is_absent(s, hash) && !ahead_is_absent(s, hash))
+    if (!store_cache_at(s, hash_database(hash))->has_all_keys && !filter_is_absent(s, hash) &&
+        !ahead_is_absent(s, hash))
         return false;
     filter_learn(s);
     return true;

@@ -56,6 +56,67 @@ START_TEST(test_random_key_is_uniform)
     }
     end(s);
     ck_uniform(s, n, 20 * n < 2000 ? 2000 : 20 * n);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    hf_store_rest(s);
+    ck_assert(s->cache.has_all_keys);
+    ck_uniform(s, n, 20 * n < 2000 ? 2000 : 20 * n);
+    hf_store_close(s);
+}
+END_TEST
+
+static void put_thousand(struct hf_store *s)
+{
+    char name[16];
+
+    begin(s, 1);
+    for (unsigned i = 0; i < 1000; i++) {
+        snprintf(name, sizeof name, "%u", i);
+        put(s, name, "v", 0);
+    }
+    end(s);
+    ck_assert_int_eq(hf_store_commit(s), 0);
+    hf_store_rest(s);
+}
+
+START_TEST(test_complete_cache_needs_no_database)
+{
+    struct hf_store *s = open_store();
+    struct hf_slice key;
+    struct hf_row row;
+    uint64_t n_misses;
+
+    put_thousand(s);
+    ck_assert(hf_store_random(s, 1, &key));
+    ck_assert(!s->is_reading);
+    filter_free(&s->filter);
+    n_misses = hf_counter_get(s->stats.misses);
+    ck_assert(!hf_store_get(s, hf_slice_str("absent"), &row));
+    ck_assert_uint_eq(hf_counter_get(s->stats.misses), n_misses);
+    hf_store_close(s);
+}
+END_TEST
+
+/* By eviction, and by undoing the change or the deletion of a clean row. */
+START_TEST(test_key_that_leaves_a_complete_cache_is_found)
+{
+    struct hf_store *s = open_store();
+    struct hf_row row;
+
+    put_thousand(s);
+    begin(s, 1);
+    hf_store_save(s);
+    if (_i == 1)
+        put(s, "7", "w", 0);
+    if (_i == 2)
+        ck_assert(hf_store_del(s, hf_slice_str("7")));
+    hf_store_undo(s);
+    end(s);
+    if (_i == 0)
+        cache_remove(&s->cache, cache_find(&s->cache, hf_store_hash_key(s, hf_slice_str("7")), hf_slice_str("7")));
+    ck_assert_uint_eq(s->cache.keys.n, 999);
+    ck_assert(hf_store_peek(s, hf_slice_str("7"), &row));
+    hf_store_rest(s);
+    ck_assert(hf_store_get(s, hf_slice_str("7"), &row));
     hf_store_close(s);
 }
 END_TEST
@@ -101,6 +162,8 @@ Suite *suite_random(void)
     tcase_set_timeout(tc, 60);
     tcase_add_loop_test(tc, test_random_key_is_uniform, 0, sizeof cases / sizeof *cases);
     tcase_add_test(tc, test_random_key_of_an_entry_follows_the_level);
+    tcase_add_test(tc, test_complete_cache_needs_no_database);
+    tcase_add_loop_test(tc, test_key_that_leaves_a_complete_cache_is_found, 0, 3);
     suite_add_tcase(suite, tc);
     return suite;
 }
