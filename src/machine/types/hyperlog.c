@@ -18,7 +18,6 @@
  * under a key, so the contents are never trusted. */
 #include "types/collection.h"
 
-#include "base/hash.h"
 #include "base/util.h"
 #include "command/args.h"
 #include "command/ops.h"
@@ -29,7 +28,6 @@
 #include "types/types.h"
 
 #include <math.h>
-#include <pthread.h>
 
 #define INDEX_BITS    14u
 #define N_REGISTERS   (1u << INDEX_BITS)
@@ -546,58 +544,29 @@ static void apply_pfmerge(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
 
 /* ---- PFCOUNT ------------------------------------------------------------------------------------- */
 
-/* Reads cannot store the count in the string as Redis does, so the process remembers recent ones. A version alone does
- * not identify a string, because a request can write several. With the hash, only that request could make two that are
- * confused, and entries do not rely even on that. */
-#define KNOWN_MAX 2048u
-
-static pthread_mutex_t known_lock = PTHREAD_MUTEX_INITIALIZER;
-static struct known {
-    uint64_t version;
-    struct hf_hash128 hash;
+/* Reads cannot put the count into the string, as Redis does, so the store remembers it. */
+static void count_one(struct hf_store *store, const struct hf_row *row, const struct hf_string *string,
+                      struct hf_reply *out)
+{
+    struct hf_slice start = read_start(store, string);
     int64_t count;
-} known[KNOWN_MAX];
 
-static bool recall(struct known *wanted)
-{
-    const struct known *k = &known[wanted->hash.low64 % KNOWN_MAX];
-    bool is_known;
-
-    pthread_mutex_lock(&known_lock);
-    is_known = memcmp(k, wanted, offsetof(struct known, count)) == 0;
-    wanted->count = k->count;
-    pthread_mutex_unlock(&known_lock);
-    return is_known;
-}
-
-static void remember(const struct known *k)
-{
-    pthread_mutex_lock(&known_lock);
-    known[k->hash.low64 % KNOWN_MAX] = *k;
-    pthread_mutex_unlock(&known_lock);
-}
-
-static void count_one(struct hf_read_ctx *cx, const struct hf_row *row, struct hf_slice string, struct hf_reply *out)
-{
-    struct known k = {.version = row->version};
-
-    if (!may_use(row, string, out))
+    if (!may_use(row, start, out))
         return;
-    if (!(string.ptr[HEADER_BYTES - 1] & OUT_OF_DATE)) { /* it comes from Redis */
-        hf_reply_int(out, (int64_t)hf_load_u64(string.ptr + NUMBER_AT));
+    if (!(start.ptr[HEADER_BYTES - 1] & OUT_OF_DATE)) { /* it comes from Redis */
+        hf_reply_int(out, (int64_t)hf_load_u64(start.ptr + NUMBER_AT));
         return;
     }
-    k.hash = hf_hash128(string.ptr, string.len);
-    if (cx->is_in_entry || !recall(&k)) {
+    if (!hf_store_recall(store, string, &count)) {
         uint8_t registers[N_REGISTERS] = {0};
 
-        if (!may_merge(registers, row, string, out))
+        if (!may_merge(registers, row, start, out))
             return;
-        k.count = estimate(registers);
-        remember(&k);
+        count = estimate(registers);
+        hf_store_remember(store, string, count);
     }
-    (void)hf_store_charge(cx->store, REGISTERS_STEPS);
-    hf_reply_int(out, k.count);
+    (void)hf_store_charge(store, REGISTERS_STEPS);
+    hf_reply_int(out, count);
 }
 
 static void read_pfcount(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
@@ -612,17 +581,15 @@ static void read_pfcount(struct hf_read_ctx *cx, const struct hf_args *args, str
         memset(registers, 0, sizeof registers);
     for (uint32_t i = 1; i < args->n; i++) {
         struct hf_string string;
-        struct hf_slice start;
         struct hf_row row;
 
         if (!hf_read_string(cx, args->at[i], &row, &string))
             continue;
-        start = read_start(cx->store, &string);
         if (args->n == 2) {
-            count_one(cx, &row, start, out);
+            count_one(cx->store, &row, &string, out);
             return;
         }
-        if (!may_merge(registers, &row, start, out))
+        if (!may_merge(registers, &row, read_start(cx->store, &string), out))
             return;
     }
     (void)hf_store_charge(cx->store, REGISTERS_STEPS);

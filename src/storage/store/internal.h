@@ -215,6 +215,13 @@ struct brief {
     struct hf_counter lookups, *hits, *misses; /* the first replaces the others in the store's statistics */
 };
 
+/* See hf_store_remember. */
+#define MEMOS_MAX 2048u
+struct memo {
+    uint64_t hash, version; /* of the row */
+    int64_t number;
+};
+
 struct hf_store {
     uint64_t key_seed; /* seed of the key hash: replicated, secret, set by the first log entry */
     struct connection c;
@@ -304,6 +311,7 @@ struct hf_store {
         struct hf_gauge *dirty_bytes, *cache_bytes, *cache_rows, *reusable_bytes, *run_bytes, *keys;
         struct hf_counter *hits, *misses, *expired, *evicted, *over_budget, *over_steps, *steps;
     } stats;
+    struct memo memos[MEMOS_MAX];
 };
 
 #define STORE_KEY_SEED   0x486f6c6466617374ull /* until the first entry sets the cluster's seed */

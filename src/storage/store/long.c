@@ -181,6 +181,27 @@ bool hf_store_visit_string(struct hf_store *s, const struct hf_string *string, u
     return s->err == 0;
 }
 
+static size_t place_of_memo(const struct row *r)
+{
+    return (r->hash >> 32) % MEMOS_MAX;
+}
+
+void hf_store_remember(struct hf_store *s, const struct hf_string *string, int64_t number)
+{
+    if (!s->in_entry)
+        s->memos[place_of_memo(string->row)] = (struct memo){string->row->hash, row_version(string->row), number};
+}
+
+bool hf_store_recall(const struct hf_store *s, const struct hf_string *string, int64_t *number)
+{
+    const struct memo *m = &s->memos[place_of_memo(string->row)];
+
+    if (s->in_entry || m->hash != string->row->hash || m->version != row_version(string->row))
+        return false;
+    *number = m->number;
+    return true;
+}
+
 /* ---- writing ------------------------------------------------------------------------------------- */
 
 /* The key that is being written. Its row may be evicted after each item, so it is looked up again. */

@@ -41,6 +41,11 @@ static inline struct hf_slice hf_store_read_start(struct hf_store *s, const stru
     return hf_store_read_string(s, string, 0, n < string->len ? n : string->len);
 }
 
+/* Keeps one number that was computed from the string, at most until that changes. Within an entry nothing is kept or
+ * recalled, because a request can give one version to several values. */
+void hf_store_remember(struct hf_store *s, const struct hf_string *string, int64_t number);
+bool hf_store_recall(const struct hf_store *s, const struct hf_string *string, int64_t *number);
+
 /* These two may be called only between begin and end. */
 
 /* Writes bytes at offset `at`, extending the string with zeros if necessary. The key keeps its expiry or lease. It must

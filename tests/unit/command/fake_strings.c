@@ -33,6 +33,17 @@ bool hf_store_visit_string(struct hf_store *s, const struct hf_string *string, u
     return true;
 }
 
+void hf_store_remember(struct hf_store *s, const struct hf_string *string, int64_t number)
+{
+    (void)s, (void)string, (void)number;
+}
+
+bool hf_store_recall(const struct hf_store *s, const struct hf_string *string, int64_t *number)
+{
+    (void)s, (void)string, (void)number;
+    return false;
+}
+
 void hf_store_write_string(struct hf_store *s, struct hf_slice key, uint64_t version, uint64_t at,
                            struct hf_slice bytes)
 {
