@@ -4,7 +4,7 @@
 #include "base/assert.h"
 #include "command/metrics.h"
 
-#include <stdio.h>
+#include <string.h>
 
 /* Every word that an error of this server begins with; "other" catches what is not here. */
 static const char *const words[] = {
@@ -31,7 +31,8 @@ struct hf_error_stats hf_error_stats(struct hf_stats *st)
     char label[32];
 
     for (uint32_t i = 0; i < HF_ERROR_WORDS; i++) {
-        snprintf(label, sizeof(label), "word=\"%s\"", words[i]);
+        HF_ASSERT(strlen(words[i]) + sizeof "word=\"\"" <= sizeof label);
+        (void)stpcpy(stpcpy(stpcpy(label, "word=\""), words[i]), "\""); /* each INFO comes here, and printf is slow */
         errors.of[i] =
             hf_stats_counter(st, "error_replies_by_word_total", label, "Error replies to clients by their first word");
     }

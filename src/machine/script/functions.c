@@ -65,7 +65,7 @@ static struct hf_slice function_row(const struct hf_store *store, uint8_t to[NAM
     return row;
 }
 
-static inline struct function next_function(struct hf_reader *in)
+static struct function next_function(struct hf_reader *in)
 {
     struct function f = {.name = hf_read_slice(in)};
 
@@ -84,8 +84,11 @@ static struct library read_library(struct hf_slice name, struct hf_slice text)
 
     l.n_functions = hf_read_u32(&in);
     start = in.p;
-    for (uint32_t i = 0; i < l.n_functions && !in.failed; i++)
-        (void)next_function(&in);
+    for (uint32_t i = 0; i < l.n_functions && !in.failed; i++) { /* as next_function, but each FCALL comes here */
+        (void)hf_read_slice(&in);
+        if (hf_read_u16(&in) >> 8 != 0)
+            (void)hf_read_slice(&in);
+    }
     l.functions = hf_slice(start, (size_t)(in.p - start));
     l.code = hf_slice(in.p, hf_reader_left(&in));
     return l;

@@ -6,10 +6,12 @@
 #include "base/payer.h"
 #include "base/util.h"
 
+#include <fcntl.h>
 #include <jansson.h>
 #include <malloc.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -138,22 +140,22 @@ uint64_t hf_memory_for_rows(uint64_t state_memory, uint64_t page_cache_bytes)
     return other < bytes / 2 ? bytes - other : bytes / 2;
 }
 
+static uint64_t find_kilobytes(const char *text, const char *name)
+{
+    const char *at = strstr(text, name);
+
+    return at ? strtoull(at + strlen(name), NULL, 10) * 1024 : 0;
+}
+
 void hf_memory_resident(uint64_t *rss, uint64_t *peak)
 {
-    FILE *f = fopen("/proc/self/status", "re");
-    char line[256];
-    unsigned long long v;
+    int fd = open("/proc/self/status", O_RDONLY | O_CLOEXEC);
+    char text[16384]; /* a long list of groups may come first */
+    ssize_t n = fd >= 0 ? read(fd, text, sizeof text - 1) : 0;
 
-    *rss = *peak = 0;
-    if (!f)
-        return;
-    while (fgets(line, sizeof line, f)) {
-        if (line[0] != 'V')
-            continue;
-        if (sscanf(line, "VmRSS: %llu kB", &v) == 1)
-            *rss = v * 1024;
-        else if (sscanf(line, "VmHWM: %llu kB", &v) == 1)
-            *peak = v * 1024;
-    }
-    fclose(f);
+    text[n > 0 ? n : 0] = 0;
+    *rss = find_kilobytes(text, "\nVmRSS:");
+    *peak = find_kilobytes(text, "\nVmHWM:");
+    if (fd >= 0)
+        close(fd);
 }
