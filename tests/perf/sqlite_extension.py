@@ -96,8 +96,8 @@ def postgres_uri(port: int) -> str:
 
 
 @contextlib.contextmanager
-def replicated_postgres() -> Iterator[int]:
-    """Yields the port of a primary whose commits are synced on it and on one standby."""
+def postgres_server(has_standby: bool) -> Iterator[int]:
+    """Yields the port of a primary whose commits are synced on it, and on its standby."""
     from harness import free_ports, wait_for
     programs, port = subprocess.check_output(["pg_config", "--bindir"], text=True).strip(), free_ports(2)
     user = "postgres" if os.getuid() == 0 else None  # PostgreSQL does not run as root
@@ -108,7 +108,7 @@ def replicated_postgres() -> Iterator[int]:
         def serve(name: str, at: int) -> None:
             server = stack.enter_context(start(
                 f"postgres -D {name} -h 127.0.0.1 -p {at} --unix_socket_directories= --log_min_messages=panic "
-                "--fsync=on --synchronous_commit=on --synchronous_standby_names=*"))
+                f"--fsync=on --synchronous_commit=on --synchronous_standby_names={'*' * has_standby}"))
             stack.callback(server.send_signal, signal.SIGQUIT)
             wait_for(name, lambda: start(f"pg_isready -d {postgres_uri(at)}").wait() == 0)
 
@@ -116,9 +116,10 @@ def replicated_postgres() -> Iterator[int]:
             shutil.chown(folder, user)
         assert start("initdb -A trust -U postgres -E UTF8 --no-locale primary").wait() == 0
         serve("primary", port)
-        assert start(f"pg_basebackup -d {postgres_uri(port)} -c fast -R -D standby").wait() == 0
-        serve("standby", port + 1)
-        wait_for("replication", lambda: psql(port, "SELECT sync_state FROM pg_stat_replication") == "sync")
+        if has_standby:
+            assert start(f"pg_basebackup -d {postgres_uri(port)} -c fast -R -D standby").wait() == 0
+            serve("standby", port + 1)
+            wait_for("replication", lambda: psql(port, "SELECT sync_state FROM pg_stat_replication") == "sync")
         yield port
 
 
@@ -138,7 +139,7 @@ class Bench(contextlib.ExitStack):
 
     @functools.cached_property
     def postgres(self) -> int:
-        return self.enter_context(replicated_postgres())
+        return self.enter_context(postgres_server(has_standby=True))
 
     def clients(self, command: Sequence[str], env: dict[str, str], n: int = 1) -> Clients:
         return self.enter_context(contextlib.closing(Clients(command, env, n)))
