@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """Measure key commands on a three-node cluster.
 
-  [REDIS_SERVER=path] tests/perf/keys.py [--build DIR] rates     beside Redis and etcd; read levels, sessions and TLS
-  tests/perf/keys.py [--build DIR] [--nodes N] sizes             with more keys
-  tests/perf/keys.py [--build DIR] [--nodes N] memory            with the default state-memory of larger machines"""
+  [REDIS_SERVER=path] tests/perf/keys.py [--build DIR] rates       beside Redis and etcd; read levels, sessions, TLS
+  [REDIS_SERVER=path] tests/perf/keys.py [--build DIR] pipelines   only the rows of `rates` with a pipeline
+  tests/perf/keys.py [--build DIR] [--nodes N] sizes               with more keys
+  tests/perf/keys.py [--build DIR] [--nodes N] memory              with larger machines' default state-memory"""
 import argparse
 import contextlib
+import functools
 import os
 import statistics
 import sys
@@ -23,6 +25,7 @@ CLIENTS = (1, 16, 64, 256)
 COMMANDS = {"incr": "`INCR`", "mset": "`MSET` of 10 keys", "hset": "`HSET`", "hgetall": "`HGETALL` of 10 fields",
             "lpush": "`LPUSH`", "sadd": "`SADD`", "zadd": "`ZADD`", "xadd": "`XADD`",
             "exec": "`MULTI`, `SET`, `INCR`, `EXEC`", "eval": "a short script"}
+RATES_HEAD = ["", "Holdfast, 3 nodes", "p50 / p99", "Redis, 1 node", "p50 / p99", "etcd, 3 nodes", "p50 / p99"]
 
 
 def rate(result):
@@ -53,24 +56,40 @@ def in_turns(ways):
             for name in ways}
 
 
+def cells_of(results):
+    return ([cell for result in results.values() for cell in (rate(result), latency(result))] + ["", ""])[:6]
+
+
+def pipelines(ours, redis):
+    """Their rows in the table of rates."""
+    def pure(command, port):
+        return load([port], *command, clients=50, pipeline=16)
+
+    def mixed(port):
+        """`holdfast bench` counts the pair as one request."""
+        result = load([port], "--define", f"pair={' '.join(SET)}\n{' '.join(GET)}", test="pair", clients=50, pipeline=8)
+        return {**result, "per_s": 2 * result["per_s"]}
+
+    loads = {"`SET`": functools.partial(pure, SET), "`GET`": functools.partial(pure, GET),
+             "`SET` and `GET` alternating": mixed}
+    return [[f"{name}, 50 clients, pipeline 16",
+             *cells_of(in_turns({port: functools.partial(way, port) for port in (ours, redis)}))]
+            for name, way in loads.items()]
+
+
 def rates(ours, redis, etcd):
     """SET and GET on the three systems: the table, the results of SET by number of clients."""
-    rows = [["", "Holdfast, 3 nodes", "p50 / p99", "Redis, 1 node", "p50 / p99", "etcd, 3 nodes", "p50 / p99"]]
-    sets = {}
+    rows, sets = [], {}
     for command, op, cases in ((SET, "put", CLIENTS), (GET, "get", (1, 256))):
-        for clients, pipeline in [*((n, 1) for n in cases), (50, 16)]:
-            ways = {"Holdfast": lambda: load([ours], *command, clients=clients, pipeline=pipeline),
-                    "Redis": lambda: load([redis], *command, clients=clients, pipeline=pipeline)}
-            if pipeline == 1:
-                ways["etcd"] = lambda: etcd.load(op, clients, measure.OPTIONS.seconds)
-            results = in_turns(ways)
-            if command is SET and pipeline == 1:
+        for clients in cases:
+            results = in_turns({"Holdfast": lambda: load([ours], *command, clients=clients),
+                                "Redis": lambda: load([redis], *command, clients=clients),
+                                "etcd": lambda: etcd.load(op, clients, measure.OPTIONS.seconds)})
+            if command is SET:
                 sets[clients] = results
             if clients not in CLIENTS[1:-1]:
-                name = f"`{command[0]}`, {clients} client{'s' * (clients > 1)}{', pipeline 16' * (pipeline > 1)}"
-                cells = [cell for result in results.values() for cell in (rate(result), latency(result))]
-                rows.append([name, *(cells + ["", ""])[:6]])
-    return table(*rows), sets
+                rows.append([f"`{command[0]}`, {clients} client{'s' * (clients > 1)}", *cells_of(results)])
+    return table(RATES_HEAD, *rows, *pipelines(ours, redis)), sets
 
 
 def commands(ours, redis):
@@ -206,9 +225,18 @@ def comparison():
     return blocks
 
 
+def only_pipelines():
+    from harness import Cluster
+    with contextlib.closing(measure.Redis()) as redis, Cluster(3) as cluster:
+        ports = cluster.leader().port, redis.port
+        for port in ports:
+            fill(port, measure.OPTIONS.keys)
+        return table(RATES_HEAD, *pipelines(*ports))
+
+
 def run(argv):
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("what", choices=["rates", "sizes", "memory"])
+    p.add_argument("what", choices=["rates", "pipelines", "sizes", "memory"])
     p.add_argument("--build", default="build", help="release build folder")
     p.add_argument("--runs", type=int, default=3, help="turns for each figure")
     p.add_argument("--seconds", type=float, default=2, help="length of a turn")
@@ -221,7 +249,9 @@ def run(argv):
     measure.OPTIONS = args = p.parse_args(argv)
     args.bench = os.path.join(args.build, "holdfast")
     os.environ["HOLDFASTD"] = os.path.join(args.build, "holdfastd")  # the harness reads it when it is imported
-    return comparison() if args.what == "rates" else {args.what: sizes() if args.what == "sizes" else memory()}
+    if args.what == "rates":
+        return comparison()
+    return {args.what: {"pipelines": only_pipelines, "sizes": sizes, "memory": memory}[args.what]()}
 
 
 if __name__ == "__main__":
