@@ -1,13 +1,9 @@
 """One server on virtual time (lockstep.py), whose instructions are counted quickly enough for thousands of requests."""
-import http.client
-import io
 import shutil
 import subprocess
-from typing import Any
 
-from lockstep import HERE, HTTP, IDLE_TURN_US, TURN_US, VALGRIND_OPTIONS, Link, Lockstep, Server, callgrind
+from lockstep import HERE, IDLE_TURN_US, TURN_US, VALGRIND_OPTIONS, Lockstep, Server, callgrind
 
-SQL = 7400
 # SQL statements have a time limit instead of steps. The others write or check the database long after a request.
 UNCOUNTED_THREADS = "hf-@(sql*|schema|sizes|writer|redo|scrub|rewrite)"
 IDLE_ALLOCATIONS_MAX = 20  # in a turn
@@ -15,13 +11,6 @@ IDLE_ALLOCATIONS_MAX = 20  # in a turn
 
 def valgrind_has(*what: str) -> str:
     return subprocess.run(["pkg-config", *what, "valgrind"], check=True, capture_output=True, text=True).stdout.strip()
-
-
-class HttpLink(Link):
-    def makefile(self, _mode: str) -> Any:
-        reader = io.BufferedReader(self)
-        setattr(reader, "close", lambda: None)  # the connection serves further requests
-        return reader
 
 
 class CountedNode(Lockstep):
@@ -41,18 +30,12 @@ class CountedNode(Lockstep):
     def start(self) -> None:
         self.build_shim()
         tool = [] if not self.is_counted else callgrind(1) if self.has_profiles else self.build_counter()
-        self.add(Server([*tool, self.program], 1, self.folder, 1, [*self.options, "--sql-listen", f"127.0.0.1:{SQL}"],
-                        UNCOUNTED_THREADS))
+        self.add(Server([*tool, self.program], 1, self.folder, 1, self.options, UNCOUNTED_THREADS))
         self.finish_period(5_000_000)
 
     def step_of_wait_us(self, n_turns: int) -> int:
         """A long wait is one for a timer."""
         return TURN_US << min(n_turns // 2, 12)
-
-    def http(self, port: str) -> http.client.HTTPConnection:
-        conn = http.client.HTTPConnection("127.0.0.1")
-        conn.sock = HttpLink(self, SQL if port == "sql" else HTTP + 1)
-        return conn
 
     def finish_work(self) -> None:
         """Runs until the node has finished what earlier requests have left, such as the deletion of flushed keys."""

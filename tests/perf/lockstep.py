@@ -8,6 +8,7 @@
 A preloaded library (lockstep_shim.c) schedules the threads of each server. The servers run only while a client waits
 for them, or in `finish_period`. The leader and one follower run under Callgrind. Needs cc and glibc."""
 import contextlib
+import http.client
 import io
 import os
 import pathlib
@@ -25,7 +26,7 @@ from harness import PATIENCE, Conn  # noqa: E402
 from kafka_wire import Kafka  # noqa: E402
 
 ROLES = ("leader", "follower")
-REDIS, PEER, HTTP, KAFKA = 7000, 7100, 7200, 7300  # plus the id of the node
+REDIS, PEER, HTTP, KAFKA, SQL = 7000, 7100, 7200, 7300, 7400  # plus the id of the node
 RUN, BEGIN_COUNT, END_COUNT = range(3)
 TURN_US, IDLE_TURN_US = 50, 50_000
 TURNS_MAX = 5000  # for one wait
@@ -53,7 +54,8 @@ class Server:
         # The defaults of the last two settings depend on the machine.
         command = [*program, "--id", str(number), "--peers", peers, "--dir", f"node{number}", *options,
                    "--io-threads", "1", "--state-memory", "1gb"]
-        for name, port in (("listen", REDIS), ("peer-listen", PEER), ("http-listen", HTTP), ("kafka-listen", KAFKA)):
+        for name, port in (("listen", REDIS), ("peer-listen", PEER), ("http-listen", HTTP), ("kafka-listen", KAFKA),
+                           ("sql-listen", SQL)):
             command += [f"--{name}", f"127.0.0.1:{port + number}"]
         env = {"LD_PRELOAD": "./shim.so", "HF_LOCKSTEP_SEED": str(number), "GLIBC_TUNABLES": TUNABLES,
                "HF_LOCKSTEP_UNCOUNTED": uncounted_threads, "PATH": "/usr/local/bin:/usr/bin:/bin",
@@ -131,6 +133,13 @@ class Link(io.RawIOBase):
         self.sock.close()
 
 
+class HttpLink(Link):
+    def makefile(self, _mode: str) -> Any:
+        reader = io.BufferedReader(self)
+        setattr(reader, "close", lambda: None)  # the connection serves further requests
+        return reader
+
+
 class RedisClient(Conn):
     def __init__(self, link: Link) -> None:
         self.sock, self.file = link, io.BufferedReader(link)
@@ -199,6 +208,11 @@ class Lockstep(contextlib.ExitStack):
 
     def kafka(self) -> KafkaClient:
         return KafkaClient(Link(self, KAFKA + 1))
+
+    def http(self, port: str) -> http.client.HTTPConnection:
+        conn = http.client.HTTPConnection("127.0.0.1")
+        conn.sock = HttpLink(self, (SQL if port == "sql" else HTTP) + 1)
+        return conn
 
     @contextlib.contextmanager
     def counting(self) -> Iterator[dict[str, Count]]:
