@@ -58,4 +58,4 @@ ROWS = {"bullmq-1": program("bullmq_jobs.js", "bullmq", "1"),
         "ioredis": program("shared_connection.js", "ioredis")}
 
 if __name__ == "__main__":
-    sys.exit(compare(__doc__, ROWS, seconds=1))
+    sys.exit(compare(__doc__, ROWS))

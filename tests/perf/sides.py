@@ -1,9 +1,10 @@
 """The systems that wide.py and applications.py compare, and their measurement in paired turns.
 
-A turn costs the processor time of all threads of the servers until they are idle again, so it includes the commit to
-Holdfast's database. Programs that do a server's work count too: the tool, and a process that runs SQLite. Holdfast has
-a `commit-interval` of 200 ms, which shortens that wait. Redis has `appendfsync always`, and never rewrites its file.
-SQLite has a WAL and synchronous=FULL. A ratio is the median of the pairs of turns; above 1, Holdfast needs more."""
+A turn costs the processor time of all threads of the servers until they are idle again. Programs that do a server's
+work count too: the tool, and a process that runs SQLite. Holdfast commits to its database at the end of each turn,
+instead of every second, so that this cost is included, and does not depend on how busy the machine is. Redis has
+`appendfsync always`, and never rewrites its file. SQLite has a WAL and synchronous=FULL. A ratio is the median of the
+pairs of turns; above 1, Holdfast needs more."""
 import argparse
 import contextlib
 import ctypes
@@ -150,13 +151,13 @@ class Holdfast(Side):
     def __init__(self, build: str, nodes: int, is_forwarded: bool) -> None:
         super().__init__()
         self.build, self.is_forwarded = os.path.abspath(build), is_forwarded
-        self.cluster = Cluster(nodes, ["--commit-interval", "200"], binary=f"{self.build}/holdfastd").with_sql()
+        self.cluster = Cluster(nodes, binary=f"{self.build}/holdfastd").with_sql()
+        self.settled_index = ""
 
     def start(self) -> None:
         self.leader = self.enter_context(self.cluster).prevent_elections().leader()
         self.node = self.cluster.followers()[0] if self.is_forwarded else self.leader
         self.port, self.pids = self.node.port, [node.proc.pid for node in self.cluster.nodes]
-        self.observers = [self.enter_context(contextlib.closing(node.conn())) for node in self.cluster.nodes]
         self.bench("SET warm __data__", "-d", 50000, "-c", 8, "-n", 20 * WARM_MB, "--time", 600)
         self.call("DEL", "warm")
 
@@ -164,10 +165,15 @@ class Holdfast(Side):
         return self.leader.status()["last_index"], self.leader.counter("journal_bytes_total")
 
     def settle(self) -> None:
-        for conn in self.observers:
-            wait_for("the commit", lambda: b"rdb_changes_since_last_save:0" in conn.call("INFO", "persistence"),
-                     4 * PATIENCE, every=0.04)
         super().settle()
+        if self.leader.info()["raft_applied_index"] != self.settled_index:
+            self.leader.call("CONFIG", "SET", "commit-interval", 10)
+            for node in self.cluster.nodes:
+                wait_for("the commit", lambda: node.info("persistence")["rdb_changes_since_last_save"] == "0",
+                         4 * PATIENCE)
+            self.leader.call("CONFIG", "SET", "commit-interval", 60000)
+            self.settled_index = self.leader.info()["raft_applied_index"]
+            super().settle()
 
     def tool(self, *words: str) -> None:
         def children_s() -> float:
@@ -233,7 +239,7 @@ class Work(NamedTuple):
     seconds: float
 
 
-# For a side and the length of a turn, it yields each turn as a function. Only that function is measured.
+# For a side and the greatest length of a turn, it yields each turn as a function. Only that function is measured.
 Turns = Generator[Callable[[], Work], None, None]
 Load = Callable[[Any, float], Turns]
 
@@ -264,9 +270,11 @@ def take_turn(side: Side, turns: Turns) -> Cost:
     side.settle()
     log, before_s = side.log_size(), side.processor_s()
     n, seconds = turn()
-    side.settle()
     used_s = side.processor_s() - before_s
-    return Cost(1e6 * used_s / n, 1e6 * seconds / n, *((new - old) / n for new, old in zip(side.log_size(), log)))
+    growth = [(new - old) / n for new, old in zip(side.log_size(), log)]  # without the entries of `settle`
+    before_s = side.processor_s()
+    side.settle()
+    return Cost(1e6 * (used_s + side.processor_s() - before_s) / n, 1e6 * seconds / n, *growth)
 
 
 def in_turns(load: Load, sides: Sequence[Side], options: argparse.Namespace) -> list[list[Cost]]:
@@ -299,14 +307,14 @@ def summary(ratios: dict[str, tuple[float, float]], is_baseline: bool) -> Table:
     return rows
 
 
-def parse(doc: str, rows: dict[str, Row], seconds: float) -> argparse.Namespace:
+def parse(doc: str, rows: dict[str, Row]) -> argparse.Namespace:
     p = argparse.ArgumentParser(description=f"{doc}\n\n{__doc__}", formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("names", nargs="*", metavar="ROW", default=["*"], help=f"names or patterns: {', '.join(rows)}")
     p.add_argument("--baseline", metavar="DIR", help="folder of another release build, which is then every row's peer")
     p.add_argument("--nodes", type=int, default=1, help="of Holdfast; the processor time is that of all")
     p.add_argument("--follower", action="store_true", help="the clients use a follower of at least three nodes")
     p.add_argument("--turns", type=int, default=3, help="of each side for each row")
-    p.add_argument("--seconds", type=float, default=seconds, help="length of a turn")
+    p.add_argument("--seconds", type=float, default=1, help="greatest length of a turn")
     options = p.parse_args()
     if options.nodes < 1 or options.turns < 1 or options.seconds < 0.1:
         p.error("--nodes and --turns must be positive, and --seconds at least 0.1")
@@ -321,9 +329,9 @@ def parse(doc: str, rows: dict[str, Row], seconds: float) -> argparse.Namespace:
     return options
 
 
-def compare(doc: str, rows: dict[str, Row], seconds: float) -> int:
+def compare(doc: str, rows: dict[str, Row]) -> int:
     """The main function of a script. Returns 1 if a row failed, or if a rate fell below that of the baseline."""
-    options, ratios, failed = parse(doc, rows, seconds), {}, []
+    options, ratios, failed = parse(doc, rows), {}, []
     table = Table("Row", "Peer", "Processor µs", "Peer's", "Ratio", "Wall µs", "Peer's", "Ratio", "Log entries",
                   "Log bytes")
     with contextlib.ExitStack() as stack:

@@ -3,8 +3,9 @@
 
   HOLDFASTD=build/holdfastd tests/perf/wide.py [ROW ...]     all rows take about three minutes
 
-The figures are for one operation, which is all lines of a row's commands. A row whose name ends in a number also exists
-with another size, to show the growth. Redis comes from conda-forge unless $NEWEST_REDIS names it.
+A turn has the row's number of operations, unless --seconds ends it first. The figures are for one operation, which is
+all lines of the row's commands. A row whose name ends in a number also exists with another size, to show the growth.
+Redis comes from conda-forge unless $NEWEST_REDIS names it.
 
 Exit status 1: a row had an error reply, or with --baseline, a rate is below 0.97 of that build's."""
 import concurrent.futures
@@ -46,20 +47,19 @@ def fill(side: Side, data: Data) -> None:
         side.data = data
 
 
-def repeat(seconds: float, operation: Callable[[], Any]) -> int:
-    end, n = time.monotonic() + seconds, 0
-    while n == 0 or time.monotonic() < end:
+def repeat(n: int, seconds: float, operation: Callable[[], Any]) -> int:
+    end, done = time.monotonic() + seconds, 0
+    while done == 0 or done < n and time.monotonic() < end:
         operation()
-        n += 1
-    return n
+        done += 1
+    return done
 
 
-def commands(data: Data, lines: str, clients: int = 8, pipeline: int = 32, keys: int = KEYS, size: int = 100,
-             most: int = 10**9) -> Row:
-    """`most` limits the requests of a turn, where they make later ones more expensive."""
+def commands(n: int, data: Data, lines: str, clients: int = 8, pipeline: int = 32, keys: int = KEYS,
+             size: int = 100) -> Row:
     def load(side: Side, seconds: float) -> Turns:
         def turn() -> Work:
-            result = side.bench(lines, "-c", clients, "-P", pipeline, "-r", keys, "-d", size, "-n", most,
+            result = side.bench(lines, "-c", clients, "-P", pipeline, "-r", keys, "-d", size, "-n", n,
                                 "--time", seconds)
             return Work(result["ok"], result["ok"] / result["per_s"] if result["per_s"] else result["seconds"])
 
@@ -68,11 +68,11 @@ def commands(data: Data, lines: str, clients: int = 8, pipeline: int = 32, keys:
     return Row(load)
 
 
-def alone(data: Data, lines: str, **options: int) -> Row:
-    return commands(data, lines, clients=1, pipeline=1, **options)
+def alone(n: int, data: Data, lines: str, **options: int) -> Row:
+    return commands(n, data, lines, clients=1, pipeline=1, **options)
 
 
-def jobs(data: Data, push: str, wait: str, workers: int) -> Row:
+def jobs(n: int, data: Data, push: str, wait: str, workers: int) -> Row:
     """One job at a time goes to one of the blocked workers. {} in `wait` is the worker's number."""
     def load(side: Side, seconds: float) -> Turns:
         def job() -> None:
@@ -89,7 +89,7 @@ def jobs(data: Data, push: str, wait: str, workers: int) -> Row:
             for i, conn in enumerate(conns):
                 selector.register(conn.sock, selectors.EVENT_READ, (conn, Conn.encode(*wait.format(i).split())))
                 conn.send(*wait.format(i).split())
-            yield from itertools.repeat(timed(lambda: repeat(seconds, job)))
+            yield from itertools.repeat(timed(lambda: repeat(n, seconds, job)))
     return Row(load)
 
 
@@ -100,11 +100,11 @@ def numbers(n: int) -> str:
     return f"WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < {n - 1})"
 
 
-def sessions(clients: int, operation: Callable[[Session, int], None]) -> Row:
+def sessions(n: int, clients: int, operation: Callable[[Session, int], None]) -> Row:
     """Holdfast's clients use HTTP. The operation gets a random account."""
     def load(side: Holdfast | PostgreSQL, seconds: float) -> Turns:
         def work(session: Session) -> int:
-            return repeat(seconds, lambda: operation(session, random.randrange(ACCOUNTS)))
+            return repeat(n // clients, seconds, lambda: operation(session, random.randrange(ACCOUNTS)))
 
         with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(clients) as threads:
             conns = [stack.enter_context(contextlib.closing(side.session())) for _ in range(clients)]
@@ -172,7 +172,7 @@ def new_tables(n: int) -> Row:
     return Row(load, SQLite)
 
 
-def lookups(megabytes: int) -> Row:
+def lookups(n: int, megabytes: int) -> Row:
     """An operation reads 100 random rows, in a process that has read them all before."""
     rows, step = 1000 * megabytes, 10_000
 
@@ -186,7 +186,7 @@ def lookups(megabytes: int) -> Row:
             for first in range(0, rows, step):
                 db.execute(f"{numbers(step)} INSERT INTO items SELECT {first} + i, randomblob(980) FROM n")
             db.execute("SELECT count(data) FROM items")
-            yield from itertools.repeat(timed(lambda: repeat(seconds, read)))
+            yield from itertools.repeat(timed(lambda: repeat(n, seconds, read)))
     return Row(load, SQLite)
 
 
@@ -219,8 +219,9 @@ def imported(data: Data, measured: str, before: Sequence[str] = (), tenant: str 
 
 SET, GET = "SET key:{key} __data__", "GET key:{key}"
 PAIRS = f"{SET}\n{GET}\n" * 25
+LIMITER = "ZREMRANGEBYSCORE u:{n} 0 {below:1000}\nZADD u:{n} {below:1000} {key}\nZCARD u:{n}\nEXPIRE u:{n} 600"
 TEN_FIELDS = "".join(f" f{i} __data__" for i in range(10))
-READER = "XREADGROUP GROUP g worker{} COUNT 1 BLOCK 0"
+JOB, READER = f"XADD stream * data {VALUE}", "XREADGROUP GROUP g worker{} COUNT 1 BLOCK 0"
 COUNTER = "if redis.call('INCR', KEYS[1]) == 1 then redis.call('EXPIRE', KEYS[1], 600) end"
 LIBRARY = "#!lua name=many\\n" + "".join(
     f"redis.register_function('f{i}', function(keys) return redis.call('INCRBY', keys[1], {i}) end) "
@@ -253,70 +254,69 @@ DUMP = (Fill("SET key:{n} __data__", 50_000), Fill("HSET hash:{n}" + TEN_FIELDS,
         Fill("ZADD board {below:1000000} m{n}", 25_000))
 
 ROWS = {
-    "get": commands(STRINGS, GET),
-    "get-alone": alone(STRINGS, GET),
-    "mget": commands(STRINGS, "MGET" + " key:{key}" * 20, pipeline=4),
-    "scan": alone(STRINGS, "SCAN 0 COUNT 1000 MATCH key:*7"),
-    "randomkey": commands(STRINGS, "RANDOMKEY", clients=1),
-    "info": commands(STRINGS, "INFO", clients=1),
-    "set": commands(STRINGS, SET),
-    "set-alone": alone(STRINGS, SET),
-    "mset": commands(STRINGS, "MSET" + " key:{key} __data__" * 20, pipeline=4),
-    "multi": commands(STRINGS, f"MULTI\n{SET}\nINCR count:{{below:1000}}\n{GET}\nEXEC", pipeline=8),
-    "mixed": commands(STRINGS, PAIRS, clients=50, pipeline=1),
-    "mixed-alone": alone(STRINGS, PAIRS),
+    "get": commands(150_000, STRINGS, GET),
+    "get-alone": alone(4000, STRINGS, GET),
+    "mget": commands(10_000, STRINGS, "MGET" + " key:{key}" * 20, pipeline=4),
+    "scan": alone(300, STRINGS, "SCAN 0 COUNT 1000 MATCH key:*7"),
+    "randomkey": commands(50_000, STRINGS, "RANDOMKEY", clients=1),
+    "info": commands(4000, STRINGS, "INFO", clients=1),
+    "set": commands(100_000, STRINGS, SET),
+    "set-alone": alone(600, STRINGS, SET),
+    "mset": commands(5000, STRINGS, "MSET" + " key:{key} __data__" * 20, pipeline=4),
+    "multi": commands(20_000, STRINGS, f"MULTI\n{SET}\nINCR count:{{below:1000}}\n{GET}\nEXEC", pipeline=8),
+    "mixed": commands(2000, STRINGS, PAIRS, clients=50, pipeline=1),
+    "mixed-alone": alone(300, STRINGS, PAIRS),
     # 100 tasks share a connection, as with ioredis, which applications.py runs.
-    "mixed-shared": commands(STRINGS, f"{GET}\n" * 9 + SET, clients=1, pipeline=10),
-    "set-expiring": commands(STRINGS, SET + " EX 3600"),
-    "mixed-limiter": commands(NOTHING, "ZREMRANGEBYSCORE user:{n} 0 {below:1000}\nZADD user:{n} {below:1000} {key}\n"
-                                       "ZCARD user:{n}\nEXPIRE user:{n} 600", pipeline=8, keys=1000),
-    "incr": commands(NOTHING, "INCR count:{key}", keys=10_000),
-    "publish": commands(NOTHING, "PUBLISH news __data__"),
-    "rpop-empty": alone(NOTHING, "RPOP queue"),
-    "blpop": jobs(NOTHING, f"RPUSH queue {VALUE}", "BLPOP queue 0", 20),
-    "get-large": commands(LARGE, "GET large:{key}", pipeline=1, keys=100),
-    "set-large": commands(LARGE, "SET large:{key} __data__", pipeline=1, keys=100, size=100_000),
-    "hget": commands(HASHES, "HGET hash:{key/10} f{below:10}"),
-    "hgetall": commands(HASHES, "HGETALL hash:{key/10}"),
-    "hset": commands(HASHES, "HSET hash:{key/10} f{below:10} __data__", size=20),
-    "lrange": commands(LIST, "LRANGE list 0 99", pipeline=4),
-    "lpush-rpop": commands(LIST, "LPUSH list __data__\nRPOP list", pipeline=16),
-    "sismember": commands(SETS, "SISMEMBER large m{key}", keys=2 * KEYS),
-    "sinter": commands(SETS, "SINTER small large", pipeline=4),
-    "sadd-srem": commands(SETS, "SADD large m{key}\nSREM large m{key}", pipeline=16),
-    "zrank": commands(BOARD, "ZRANK board m{key}"),
-    "zrange": commands(BOARD, "ZRANGE board {below:1000000} +inf BYSCORE LIMIT 0 10 WITHSCORES"),
-    "zadd": commands(BOARD, "ZADD board {below:1000000} m{key}"),
-    "xrange": commands(STREAM, "XRANGE stream - + COUNT 100", pipeline=4),
-    "xadd-acked": commands(STREAM, f"XADD stream MAXLEN {KEYS} ACKED * data __data__\n"
-                                   "XREADGROUP GROUP g worker NOACK STREAMS stream >", clients=1, pipeline=8, size=20),
-    "xadd": commands(STREAM, f"XADD stream MAXLEN ~ {KEYS} * data __data__", size=20),
-    "xreadgroup-3": jobs(GROUP, f"XADD stream * data {VALUE}", READER + " STREAMS stream >", 3),
-    "xreadgroup-300": jobs(GROUP, f"XADD stream * data {VALUE}", READER + " STREAMS stream >", 300),
-    "xpending-consumer": commands(PENDING, "XPENDING stream g - + 10 last", clients=1, pipeline=8),
-    "xinfo-groups": commands(PENDING, "XINFO GROUPS stream", clients=1),
-    "xreadgroup-claim": jobs(PENDING, f"XADD stream * data {VALUE}", READER + " CLAIM 3600000 STREAMS stream >", 3),
-    "pfcount": commands(SKETCHES, "PFCOUNT a", clients=1),
-    "pfmerge": commands(SKETCHES, "PFMERGE both a b", clients=1),
-    "pfadd-sparse": commands(SKETCHES, "PFADD sparse:{key}" + elements(1), keys=1000, most=20_000),
-    "bitcount": alone(BITMAPS, "BITCOUNT a"),
-    "bitop": alone(BITMAPS, "BITOP AND both a b"),
-    "geosearch": commands(PLACES, "GEOSEARCH places FROMLONLAT 13.{below:1000} 52.{below:1000} BYRADIUS 2 km ASC"),
-    "eval": commands(SCRIPTS, f'EVAL "{COUNTER}" 1 count:{{key}}', keys=1000),
-    "eval-reading": alone(SCRIPTS, "EVAL \"return redis.call('GET', KEYS[1])\" 1 key:{key}", keys=1000),
-    "fcall": commands(SCRIPTS, "FCALL f1 1 count:{key}", keys=1000),
-    "sql-select": sessions(16, lambda session, i: session.execute(f"SELECT * FROM accounts WHERE id = {i}")),
-    "sql-insert": sessions(16, lambda session, i: session.execute(f"INSERT INTO history VALUES ({i}, '{VALUE}')")),
-    "sql-interactive": sessions(16, pay),
-    "sql-interactive-alone": sessions(1, pay),
+    "mixed-shared": commands(2500, STRINGS, f"{GET}\n" * 9 + SET, clients=1, pipeline=10),
+    "set-expiring": commands(60_000, STRINGS, SET + " EX 3600"),
+    "mixed-limiter": commands(15_000, NOTHING, LIMITER, pipeline=8, keys=1000),
+    "incr": commands(60_000, NOTHING, "INCR count:{key}", keys=10_000),
+    "publish": commands(100_000, NOTHING, "PUBLISH news __data__"),
+    "rpop-empty": alone(4000, NOTHING, "RPOP queue"),
+    "blpop": jobs(300, NOTHING, f"RPUSH queue {VALUE}", "BLPOP queue 0", 20),
+    "get-large": commands(3000, LARGE, "GET large:{key}", pipeline=1, keys=100),
+    "set-large": commands(600, LARGE, "SET large:{key} __data__", pipeline=1, keys=100, size=100_000),
+    "hget": commands(150_000, HASHES, "HGET hash:{key/10} f{below:10}"),
+    "hgetall": commands(80_000, HASHES, "HGETALL hash:{key/10}"),
+    "hset": commands(60_000, HASHES, "HSET hash:{key/10} f{below:10} __data__", size=20),
+    "lrange": commands(15_000, LIST, "LRANGE list 0 99", pipeline=4),
+    "lpush-rpop": commands(40_000, LIST, "LPUSH list __data__\nRPOP list", pipeline=16),
+    "sismember": commands(150_000, SETS, "SISMEMBER large m{key}", keys=2 * KEYS),
+    "sinter": commands(8000, SETS, "SINTER small large", pipeline=4),
+    "sadd-srem": commands(30_000, SETS, "SADD large m{key}\nSREM large m{key}", pipeline=16),
+    "zrank": commands(80_000, BOARD, "ZRANK board m{key}"),
+    "zrange": commands(40_000, BOARD, "ZRANGE board {below:1000000} +inf BYSCORE LIMIT 0 10 WITHSCORES"),
+    "zadd": commands(40_000, BOARD, "ZADD board {below:1000000} m{key}"),
+    "xrange": commands(6000, STREAM, "XRANGE stream - + COUNT 100", pipeline=4),
+    "xadd-acked": commands(3000, STREAM, f"XADD stream MAXLEN {KEYS} ACKED * data __data__\n"
+                                         "XREADGROUP GROUP g c NOACK STREAMS stream >", clients=1, pipeline=8, size=20),
+    "xadd": commands(50_000, STREAM, f"XADD stream MAXLEN ~ {KEYS} * data __data__", size=20),
+    "xreadgroup-3": jobs(300, GROUP, JOB, READER + " STREAMS stream >", 3),
+    "xreadgroup-300": jobs(300, GROUP, JOB, READER + " STREAMS stream >", 300),
+    "xpending-consumer": commands(20_000, PENDING, "XPENDING stream g - + 10 last", clients=1, pipeline=8),
+    "xinfo-groups": commands(50_000, PENDING, "XINFO GROUPS stream", clients=1),
+    "xreadgroup-claim": jobs(300, PENDING, JOB, READER + " CLAIM 3600000 STREAMS stream >", 3),
+    "pfcount": commands(100_000, SKETCHES, "PFCOUNT a", clients=1),
+    "pfmerge": commands(8000, SKETCHES, "PFMERGE both a b", clients=1),
+    "pfadd-sparse": commands(40_000, SKETCHES, "PFADD sparse:{key}" + elements(1), keys=1000),
+    "bitcount": alone(2000, BITMAPS, "BITCOUNT a"),
+    "bitop": alone(300, BITMAPS, "BITOP AND both a b"),
+    "geosearch": commands(5000, PLACES, "GEOSEARCH places FROMLONLAT 13.{below:99} 52.{below:99} BYRADIUS 2 km"),
+    "eval": commands(25_000, SCRIPTS, f'EVAL "{COUNTER}" 1 count:{{key}}', keys=1000),
+    "eval-reading": alone(4000, SCRIPTS, "EVAL \"return redis.call('GET', KEYS[1])\" 1 key:{key}", keys=1000),
+    "fcall": commands(25_000, SCRIPTS, "FCALL f1 1 count:{key}", keys=1000),
+    "sql-select": sessions(3200, 16, lambda db, i: db.execute(f"SELECT * FROM accounts WHERE id = {i}")),
+    "sql-insert": sessions(1600, 16, lambda db, i: db.execute(f"INSERT INTO history VALUES ({i}, '{VALUE}')")),
+    "sql-interactive": sessions(320, 16, pay),
+    "sql-interactive-alone": sessions(200, 1, pay),
     "sql-multi-4000": inserts_in_multi(4000),
     "sql-multi-40000": inserts_in_multi(40_000),
     "extension-tables-40": new_tables(40),
     "extension-tables-400": new_tables(400),
-    "extension-lookups": lookups(100),
+    "extension-lookups": lookups(200, 100),
     "import-rdb": imported(DUMP, "import dump.rdb"),
     "tenant-import": imported(DUMP, "tenant import new dump.rdb --yes", tenant="new"),
     "tenant-copy": imported(DUMP, "tenant create new --from old", ["tenant import old dump.rdb --yes"], tenant="new")}
 
 if __name__ == "__main__":
-    sys.exit(compare(__doc__, ROWS, seconds=0.2))
+    sys.exit(compare(__doc__, ROWS))
