@@ -21,15 +21,15 @@ defect("given-entry-is-not-pending", "I2", "what a consumer was given is not pen
        case="schedules test_i2_what_a_consumer_has_is_pending_until_it_acknowledges")
 
 defect("acknowledged-entry-stays-pending", "I2", "an entry stays pending when it was acknowledged",
-       (GROUP, "    if (is_there) {\n        (void)stream_drop_pending(st, group, id);",
-        "    if (is_there) {\n        if (!$acknowledged-entry-stays-pending)\n"
-        "            (void)stream_drop_pending(st, group, id);"),
+       (GROUP, "    if (is_there) {\n        stream_fill_slot(",
+        "    if (is_there) {\n        if (!$acknowledged-entry-stays-pending)\n            stream_fill_slot("),
        case="schedules test_i2_what_a_consumer_has_is_pending_until_it_acknowledges")
 
 defect("claim-takes-the-neighbour", "I2", "who claims an entry that is not pending gets the one behind it",
-       (GROUP, "        stream_id_cmp(found.id, id) != 0)\n        return false;\n    *out = found;",
-        "        (*out = $claim-takes-the-neighbour ? found : *out, stream_id_cmp(found.id, id) != 0))\n"
-        "        return false;\n    *out = found;"),
+       (GROUP, "    out->pending.id = id;\n",
+        "    if (!$claim-takes-the-neighbour)\n        out->pending.id = id;\n"),
+       (GROUP, "    if (stream_find_slot(st, group, id, &slot))\n",
+        "    if (stream_find_slot(st, group, id, &slot) || ($claim-takes-the-neighbour && slot.pending.count != 0))\n"),
        case="schedules test_i2_a_claim_takes_what_it_names")
 
 defect("claim-ignores-idle-time", "I2", "XCLAIM takes an entry from a consumer that is at work on it",

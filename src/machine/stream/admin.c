@@ -181,8 +181,7 @@ static void apply_delconsumer(struct hf_apply_ctx *cx, struct hf_reader *in, str
         return;
     }
     stream_find_owned(&st, &group, who, consumer.n_pending, (struct stream_id){0, 0}, UINT64_MAX, &owned);
-    for (uint64_t i = 0; i < owned.n; i++)
-        (void)stream_drop_pending(&st, &group, owned.at[i].id);
+    stream_drop_owned(&st, group, who, &owned);
     stream_drop_consumer(&st, &group, who);
     hf_reply_int(out, (int64_t)owned.n);
     hf_free(owned.at);
@@ -213,7 +212,7 @@ static const struct hf_command xgroup_subcommands[] = {
          "Creates a consumer. Returns 1 if it did not exist.")},
     {WRITE("xgroup|delconsumer", HF_OP_XGROUP_DELCONSUMER, 5, 0, plan_names, apply_delconsumer), .keys = HF_KEY_AT_2,
      HF_EVENT(STREAM, "xgroup-delconsumer"),
-     DOC("5.0.0", "O(N) with N the number of pending entries of the group", "key:key group:string consumer:string",
+     DOC("5.0.0", "O(M log N) with M its pending entries", "key:key group:string consumer:string",
          "Deletes a consumer and its pending entries. Returns the number of those entries.")},
     HF_ROW_HELP("xgroup", HF_GROUP_STREAM),
     {.name = NULL},

@@ -19,14 +19,14 @@ static uint64_t pending_of(const struct stream_group *group)
 /* Rank of the first item of this place, among all. */
 static uint64_t first_at(const struct stream *st, uint64_t place)
 {
-    return hf_store_items_before(st->store, st->key, &(struct hf_bound){.place = place});
+    return stream_seek(st, place, NULL);
 }
 
 /* ---- items with a name --------------------------------------------------------------------------- */
 
 /* Groups and consumers: u32 length with the highest byte first, name, data. So the bytes before the data tell which one
  * it is. */
-static void put_name(struct hf_buf *to, struct hf_slice name)
+void stream_put_name(struct hf_buf *to, struct hf_slice name)
 {
     hf_buf_put_u32(to, __builtin_bswap32((uint32_t)name.len));
     hf_buf_put(to, name.ptr, name.len);
@@ -37,16 +37,14 @@ static bool find_named(const struct stream *st, uint64_t place, struct hf_slice 
                        struct hf_slice *data)
 {
     struct hf_buf prefix = {0};
-    struct hf_bound bound = {.place = place, .has_name = true};
     struct hf_item item;
     bool is_found;
 
     *rank = 0;
     if (!st->is_there)
         return false;
-    put_name(&prefix, name);
-    bound.name = hf_buf_slice(&prefix);
-    *rank = hf_store_items_before(st->store, st->key, &bound);
+    stream_put_name(&prefix, name);
+    *rank = stream_seek(st, place, &prefix);
     is_found = hf_store_item_at(st->store, st->key, *rank, &item) && item.position == place &&
                hf_has_prefix(item.name, hf_buf_slice(&prefix));
     if (is_found)
@@ -63,7 +61,7 @@ static void save_named(struct stream *st, uint64_t place, struct hf_slice name, 
     uint64_t rank;
     bool is_there = find_named(st, place, name, &rank, &old);
 
-    put_name(&bytes, name);
+    stream_put_name(&bytes, name);
     hf_buf_put(&bytes, data->data, data->len);
     if (is_there)
         hf_store_stream_set(st->store, st->key, st->version, rank, place, hf_buf_slice(&bytes));
@@ -81,6 +79,7 @@ static bool note_name(void *data, const struct hf_item *item)
     uint32_t n = __builtin_bswap32(hf_read_u32(&in));
 
     hf_buf_put_slice(&names->bytes, hf_read_bytes(&in, n));
+    hf_buf_put_slice(&names->bytes, hf_read_bytes(&in, hf_reader_left(&in)));
     names->n++;
     return true;
 }
@@ -103,9 +102,32 @@ static void list_names(const struct stream *st, uint64_t place, struct stream_na
     }
     out->at = hf_malloc((out->n + 1) * sizeof out->at[0]);
     in = hf_reader(hf_buf_slice(&out->bytes));
-    for (uint32_t i = 0; i < out->n; i++)
+    for (uint32_t i = 0; i < out->n; i++) {
         out->at[i] = hf_read_slice(&in);
+        (void)hf_read_slice(&in);
+    }
     qsort(out->at, out->n, sizeof out->at[0], compare_names);
+}
+
+/* The data of an item follows its name in the list's bytes. */
+static struct hf_slice data_of(const struct stream_names *names, uint32_t i)
+{
+    const uint8_t *p = names->at[i].ptr + names->at[i].len;
+    struct hf_reader in = hf_reader(hf_slice(p, names->bytes.len - (size_t)(p - names->bytes.data)));
+
+    return hf_read_slice(&in);
+}
+
+uint64_t stream_count_names(const struct stream *st, const struct stream_group *group)
+{
+    uint64_t place = group ? consumers_of(group) : HF_STREAM_GROUPS;
+    struct stream_names names;
+
+    if (!stream_repeats_lookups(st))
+        return first_at(st, place + 1) - first_at(st, place);
+    list_names(st, place, &names);
+    stream_free_names(&names);
+    return names.n;
 }
 
 void stream_list_groups(const struct stream *st, struct stream_names *out)
@@ -135,18 +157,33 @@ void stream_free_names(struct stream_names *names)
 
 /* ---- groups -------------------------------------------------------------------------------------- */
 
+static bool load_group(struct hf_slice data, struct stream_group *out)
+{
+    if (data.len != 40 && data.len != 72)
+        return false;
+    *out = (struct stream_group){.number = hf_load_u64(data.ptr),
+                                 .last = stream_load_id(data.ptr + 8),
+                                 .read = hf_load_u64(data.ptr + 24),
+                                 .n_released = hf_load_u64(data.ptr + 32)};
+    if (data.len == 72) {
+        out->index_end[STREAM_BY_OWNER] = stream_load_id(data.ptr + 40);
+        out->index_end[STREAM_BY_TIME] = stream_load_id(data.ptr + 56);
+    }
+    return true;
+}
+
 bool stream_find_group(const struct stream *st, struct hf_slice name, struct stream_group *out)
 {
     struct hf_slice data;
     uint64_t rank;
 
-    if (!find_named(st, HF_STREAM_GROUPS, name, &rank, &data) || data.len != 40)
-        return false;
-    out->number = hf_load_u64(data.ptr);
-    out->last = stream_load_id(data.ptr + 8);
-    out->read = hf_load_u64(data.ptr + 24);
-    out->n_released = hf_load_u64(data.ptr + 32);
-    return true;
+    return find_named(st, HF_STREAM_GROUPS, name, &rank, &data) && load_group(data, out);
+}
+
+bool stream_listed_group(const struct stream *st, const struct stream_names *names, uint32_t i,
+                         struct stream_group *out)
+{
+    return stream_repeats_lookups(st) ? stream_find_group(st, names->at[i], out) : load_group(data_of(names, i), out);
 }
 
 void stream_save_group(struct stream *st, struct hf_slice name, const struct stream_group *group)
@@ -157,6 +194,10 @@ void stream_save_group(struct stream *st, struct hf_slice name, const struct str
     stream_put_id(&data, group->last);
     hf_buf_put_u64(&data, group->read);
     hf_buf_put_u64(&data, group->n_released);
+    if (stream_has_index(group, STREAM_BY_OWNER) || stream_has_index(group, STREAM_BY_TIME)) {
+        stream_put_id(&data, group->index_end[STREAM_BY_OWNER]);
+        stream_put_id(&data, group->index_end[STREAM_BY_TIME]);
+    }
     save_named(st, HF_STREAM_GROUPS, name, &data);
     hf_buf_free(&data);
 }
@@ -168,19 +209,16 @@ void stream_drop_group(struct stream *st, struct hf_slice name, const struct str
 
     if (first != end)
         hf_store_stream_cut(st->store, st->key, st->version, first, end - first);
+    stream_drop_indexes(st, group);
     if (find_named(st, HF_STREAM_GROUPS, name, &rank, &data))
         hf_store_stream_cut(st->store, st->key, st->version, rank, 1);
 }
 
 /* ---- consumers ----------------------------------------------------------------------------------- */
 
-bool stream_find_consumer(const struct stream *st, const struct stream_group *group, struct hf_slice name,
-                          struct stream_consumer *out)
+static bool load_consumer(struct hf_slice data, struct stream_consumer *out)
 {
-    struct hf_slice data;
-    uint64_t rank;
-
-    if (!find_named(st, consumers_of(group), name, &rank, &data) || data.len != 24)
+    if (data.len != 24)
         return false;
     out->seen_ms = (int64_t)hf_load_u64(data.ptr);
     out->active_ms = (int64_t)hf_load_u64(data.ptr + 8);
@@ -188,16 +226,55 @@ bool stream_find_consumer(const struct stream *st, const struct stream_group *gr
     return true;
 }
 
+bool stream_find_consumer(const struct stream *st, const struct stream_group *group, struct hf_slice name,
+                          struct stream_consumer *out)
+{
+    struct hf_slice data;
+    uint64_t rank;
+
+    return find_named(st, consumers_of(group), name, &rank, &data) && load_consumer(data, out);
+}
+
+bool stream_listed_consumer(const struct stream *st, const struct stream_group *group, const struct stream_names *names,
+                            uint32_t i, struct stream_consumer *out)
+{
+    return stream_repeats_lookups(st) ? stream_find_consumer(st, group, names->at[i], out)
+                                      : load_consumer(data_of(names, i), out);
+}
+
+static void put_consumer(struct hf_buf *to, const struct stream_consumer *consumer)
+{
+    hf_buf_put_u64(to, (uint64_t)consumer->seen_ms);
+    hf_buf_put_u64(to, (uint64_t)consumer->active_ms);
+    hf_buf_put_u64(to, consumer->n_pending);
+}
+
 void stream_save_consumer(struct stream *st, const struct stream_group *group, struct hf_slice name,
                           const struct stream_consumer *consumer)
 {
     struct hf_buf data = {0};
 
-    hf_buf_put_u64(&data, (uint64_t)consumer->seen_ms);
-    hf_buf_put_u64(&data, (uint64_t)consumer->active_ms);
-    hf_buf_put_u64(&data, consumer->n_pending);
+    put_consumer(&data, consumer);
     save_named(st, consumers_of(group), name, &data);
     hf_buf_free(&data);
+}
+
+void stream_relieve_consumer(struct stream *st, const struct stream_group *group, struct hf_slice name)
+{
+    struct stream_consumer consumer;
+    struct hf_buf bytes = {0};
+    struct hf_slice data;
+    uint64_t rank;
+
+    if (!find_named(st, consumers_of(group), name, &rank, &data) || !load_consumer(data, &consumer))
+        return;
+    if (stream_repeats_lookups(st))
+        (void)find_named(st, consumers_of(group), name, &rank, &data);
+    consumer.n_pending--;
+    stream_put_name(&bytes, name);
+    put_consumer(&bytes, &consumer);
+    hf_store_stream_set(st->store, st->key, st->version, rank, consumers_of(group), hf_buf_slice(&bytes));
+    hf_buf_free(&bytes);
 }
 
 void stream_drop_consumer(struct stream *st, const struct stream_group *group, struct hf_slice name)
@@ -211,19 +288,25 @@ void stream_drop_consumer(struct stream *st, const struct stream_group *group, s
 
 /* ---- pending entries ----------------------------------------------------------------------------- */
 
-#define PENDING_BYTES (STREAM_ID_BYTES + 17u) /* before the name of the consumer */
+void stream_put_pending(struct hf_buf *to, const struct stream_pending *pending)
+{
+    stream_put_id(to, pending->id);
+    hf_buf_put_u8(to, pending->is_released);
+    hf_buf_put_u64(to, (uint64_t)pending->delivered_ms);
+    hf_buf_put_u64(to, pending->count);
+}
+
+struct stream_pending stream_load_pending(const uint8_t *p)
+{
+    return (struct stream_pending){stream_load_id(p), p[16] != 0, (int64_t)hf_load_u64(p + 17), hf_load_u64(p + 25)};
+}
 
 static bool load_pending(const struct hf_item *item, struct stream_pending *out, struct hf_slice *consumer)
 {
-    const uint8_t *p = item->name.ptr;
-
-    if (item->name.len < PENDING_BYTES)
+    if (item->name.len < STREAM_PENDING_BYTES)
         return false;
-    out->id = stream_load_id(p);
-    out->is_released = p[16] != 0;
-    out->delivered_ms = (int64_t)hf_load_u64(p + 17);
-    out->count = hf_load_u64(p + 25);
-    *consumer = hf_slice(p + PENDING_BYTES, item->name.len - PENDING_BYTES);
+    *out = stream_load_pending(item->name.ptr);
+    *consumer = hf_slice(item->name.ptr + STREAM_PENDING_BYTES, item->name.len - STREAM_PENDING_BYTES);
     return true;
 }
 
@@ -232,15 +315,18 @@ uint64_t stream_count_pending(const struct stream *st, const struct stream_group
     return first_at(st, pending_of(group) + 1) - first_at(st, pending_of(group));
 }
 
-uint64_t stream_rank_pending(const struct stream *st, const struct stream_group *group, struct stream_id id)
+static uint64_t seek_pending(const struct stream *st, const struct stream_group *group, struct stream_id id)
 {
     uint8_t name[STREAM_ID_BYTES];
     struct hf_buf bytes = {name, 0, sizeof name};
-    struct hf_bound bound = {.place = pending_of(group), .has_name = true};
 
     stream_put_id(&bytes, id);
-    bound.name = hf_buf_slice(&bytes);
-    return hf_store_items_before(st->store, st->key, &bound) - first_at(st, pending_of(group));
+    return stream_seek(st, pending_of(group), &bytes);
+}
+
+uint64_t stream_rank_pending(const struct stream *st, const struct stream_group *group, struct stream_id id)
+{
+    return seek_pending(st, group, id) - first_at(st, pending_of(group));
 }
 
 bool stream_pending_at(const struct stream *st, const struct stream_group *group, uint64_t rank,
@@ -253,6 +339,7 @@ bool stream_pending_at(const struct stream *st, const struct stream_group *group
 }
 
 struct walk {
+    uint64_t place;
     stream_pending_cb cb;
     void *data;
     bool is_stopped;
@@ -264,6 +351,8 @@ static bool visit_pending(void *data, const struct hf_item *item)
     struct stream_pending pending;
     struct hf_slice consumer;
 
+    if (item->position != w->place)
+        return false;
     w->is_stopped = load_pending(item, &pending, &consumer) && !w->cb(w->data, &pending, consumer);
     return !w->is_stopped;
 }
@@ -272,7 +361,7 @@ bool stream_walk_pending(const struct stream *st, const struct stream_group *gro
                          stream_pending_cb cb, void *data)
 {
     uint64_t all = stream_count_pending(st, group);
-    struct walk w = {.cb = cb, .data = data};
+    struct walk w = {.place = pending_of(group), .cb = cb, .data = data};
 
     if (n != 0 && rank < all)
         hf_store_items_walk(st->store, st->key, first_at(st, pending_of(group)) + rank, n < all - rank ? n : all - rank,
@@ -280,72 +369,103 @@ bool stream_walk_pending(const struct stream *st, const struct stream_group *gro
     return !w.is_stopped;
 }
 
+void stream_walk_pending_from(const struct stream *st, const struct stream_group *group, struct stream_id first,
+                              uint64_t n, stream_pending_cb cb, void *data)
+{
+    struct walk w = {.place = pending_of(group), .cb = cb, .data = data};
+
+    if (stream_repeats_lookups(st))
+        (void)stream_walk_pending(st, group, stream_rank_pending(st, group, first), n, cb, data);
+    else
+        hf_store_items_walk(st->store, st->key, seek_pending(st, group, first), n, false, visit_pending, &w);
+}
+
+bool stream_find_slot(const struct stream *st, const struct stream_group *group, struct stream_id id,
+                      struct stream_slot *out)
+{
+    struct hf_slice owner;
+    struct hf_item item;
+
+    for (int i = 0; i < 2 && stream_repeats_lookups(st); i++)
+        (void)first_at(st, pending_of(group));
+    out->rank = seek_pending(st, group, id);
+    out->is_used = hf_store_item_at(st->store, st->key, out->rank, &item) && item.position == pending_of(group) &&
+                   load_pending(&item, &out->pending, &owner) && stream_id_cmp(out->pending.id, id) == 0;
+    out->pending.id = id;
+    out->owner.len = 0;
+    if (out->is_used)
+        hf_buf_put(&out->owner, owner.ptr, owner.len);
+    return out->is_used;
+}
+
 bool stream_find_pending(const struct stream *st, const struct stream_group *group, struct stream_id id,
                          struct stream_pending *out, struct hf_buf *consumer)
 {
-    struct stream_pending found;
-    struct hf_slice name;
+    struct stream_slot slot = {.owner = *consumer};
 
-    if (!stream_pending_at(st, group, stream_rank_pending(st, group, id), &found, &name) ||
-        stream_id_cmp(found.id, id) != 0)
-        return false;
-    *out = found;
-    consumer->len = 0;
-    hf_buf_put(consumer, name.ptr, name.len);
-    return true;
+    if (stream_find_slot(st, group, id, &slot))
+        *out = slot.pending;
+    *consumer = slot.owner;
+    return slot.is_used;
+}
+
+void stream_fill_slot(struct stream *st, const struct stream_group *group, struct stream_slot *slot,
+                      const struct stream_pending *pending, struct hf_slice consumer)
+{
+    struct hf_buf bytes = {0};
+
+    if (stream_repeats_lookups(st) && stream_find_slot(st, group, slot->pending.id, slot))
+        (void)first_at(st, pending_of(group));
+    if (pending) {
+        stream_put_pending(&bytes, pending);
+        hf_buf_put(&bytes, consumer.ptr, consumer.len);
+    }
+    if (pending && slot->is_used)
+        hf_store_stream_set(st->store, st->key, st->version, slot->rank, pending_of(group), hf_buf_slice(&bytes));
+    else if (pending)
+        hf_store_stream_add(st->store, st->key, st->version, pending_of(group), hf_buf_slice(&bytes));
+    else if (slot->is_used)
+        hf_store_stream_cut(st->store, st->key, st->version, slot->rank, 1);
+    hf_buf_free(&bytes);
+    stream_update_indexes(st, group, slot, pending, consumer);
+}
+
+static void change_pending(struct stream *st, const struct stream_group *group, struct stream_id id,
+                           const struct stream_pending *pending, struct hf_slice consumer)
+{
+    struct stream_slot slot = {.pending.id = id};
+
+    if (!stream_repeats_lookups(st)) /* otherwise filling does it */
+        (void)stream_find_slot(st, group, id, &slot);
+    stream_fill_slot(st, group, &slot, pending, consumer);
+    hf_buf_free(&slot.owner);
 }
 
 void stream_save_pending(struct stream *st, const struct stream_group *group, const struct stream_pending *pending,
                          struct hf_slice consumer)
 {
-    uint64_t rank = stream_rank_pending(st, group, pending->id);
-    struct stream_pending old;
-    struct hf_slice name;
-    struct hf_buf bytes = {0};
-    bool is_there = stream_pending_at(st, group, rank, &old, &name) && stream_id_cmp(old.id, pending->id) == 0;
-
-    stream_put_id(&bytes, pending->id);
-    hf_buf_put_u8(&bytes, pending->is_released);
-    hf_buf_put_u64(&bytes, (uint64_t)pending->delivered_ms);
-    hf_buf_put_u64(&bytes, pending->count);
-    hf_buf_put(&bytes, consumer.ptr, consumer.len);
-    if (is_there)
-        hf_store_stream_set(st->store, st->key, st->version, first_at(st, pending_of(group)) + rank, pending_of(group),
-                            hf_buf_slice(&bytes));
-    else
-        hf_store_stream_add(st->store, st->key, st->version, pending_of(group), hf_buf_slice(&bytes));
-    hf_buf_free(&bytes);
+    change_pending(st, group, pending->id, pending, consumer);
 }
 
-bool stream_drop_pending(struct stream *st, const struct stream_group *group, struct stream_id id)
+void stream_drop_pending(struct stream *st, const struct stream_group *group, struct stream_id id)
 {
-    uint64_t rank = stream_rank_pending(st, group, id);
-    struct stream_pending pending;
-    struct hf_slice name;
-
-    if (!stream_pending_at(st, group, rank, &pending, &name) || stream_id_cmp(pending.id, id) != 0)
-        return false;
-    hf_store_stream_cut(st->store, st->key, st->version, first_at(st, pending_of(group)) + rank, 1);
-    return true;
+    change_pending(st, group, id, NULL, hf_slice(NULL, 0));
 }
 
 bool stream_acknowledge(struct stream *st, struct hf_slice name, struct stream_group *group, struct stream_id id)
 {
-    struct stream_consumer consumer;
-    struct stream_pending pending;
-    struct hf_buf owner = {0};
-    bool is_there = stream_find_pending(st, group, id, &pending, &owner);
+    struct stream_slot slot = {0};
+    bool is_there = stream_find_slot(st, group, id, &slot);
 
     if (is_there) {
-        (void)stream_drop_pending(st, group, id);
-        if (pending.is_released) {
+        stream_fill_slot(st, group, &slot, NULL, hf_slice(NULL, 0));
+        if (slot.pending.is_released) {
             group->n_released--;
             stream_save_group(st, name, group);
-        } else if (stream_find_consumer(st, group, hf_buf_slice(&owner), &consumer)) {
-            consumer.n_pending--;
-            stream_save_consumer(st, group, hf_buf_slice(&owner), &consumer);
+        } else {
+            stream_relieve_consumer(st, group, hf_buf_slice(&slot.owner));
         }
     }
-    hf_buf_free(&owner);
+    hf_buf_free(&slot.owner);
     return is_there;
 }

@@ -35,7 +35,7 @@ void stream_find_owned(const struct stream *st, const struct stream_group *group
     struct search s = {.who = who, .n = n < n_owned ? n : n_owned, .out = out};
 
     if (stream_id_next(&after) && s.n != 0)
-        (void)stream_walk_pending(st, group, stream_rank_pending(st, group, after), UINT64_MAX, keep_owned, &s);
+        stream_walk_owned(st, group, who, after, keep_owned, &s);
 }
 
 bool stream_begin_handing(struct stream_handing *h, struct stream *st, struct hf_slice name, struct hf_slice who)
@@ -72,25 +72,20 @@ bool stream_is_reply_full(const struct stream *st, uint64_t bytes)
 
 void stream_hand_over(struct stream_handing *h, const struct stream_pending *pending)
 {
-    struct hf_buf owner = {0};
-    struct stream_pending old;
-    struct stream_consumer other;
+    struct stream_slot slot = {0};
 
     h->consumer.active_ms = h->st->now_ms;
-    if (!stream_find_pending(h->st, &h->group, pending->id, &old, &owner)) {
+    if (!stream_find_slot(h->st, &h->group, pending->id, &slot)) {
         h->consumer.n_pending++;
-    } else if (old.is_released) {
+    } else if (slot.pending.is_released) {
         h->group.n_released--;
         h->consumer.n_pending++;
-    } else if (!hf_slice_eq(hf_buf_slice(&owner), h->who)) {
-        if (stream_find_consumer(h->st, &h->group, hf_buf_slice(&owner), &other)) {
-            other.n_pending--;
-            stream_save_consumer(h->st, &h->group, hf_buf_slice(&owner), &other);
-        }
+    } else if (!hf_slice_eq(hf_buf_slice(&slot.owner), h->who)) {
+        stream_relieve_consumer(h->st, &h->group, hf_buf_slice(&slot.owner));
         h->consumer.n_pending++;
     }
-    stream_save_pending(h->st, &h->group, pending, h->who);
-    hf_buf_free(&owner);
+    stream_fill_slot(h->st, &h->group, &slot, pending, h->who);
+    hf_buf_free(&slot.owner);
 }
 
 void stream_forget(struct stream_handing *h, struct stream_id id)

@@ -28,12 +28,6 @@ static void put_wall_ms(struct hf_reply *out, const struct stream *st, const cha
     hf_reply_int(out, log_time_ms < 0 ? -1 : hf_expiry_to_wall(st->store, log_time_ms));
 }
 
-/* Entries that the group has not had. */
-static uint64_t lag_of(const struct stream *st, struct stream_id last)
-{
-    return stream_id_next(&last) ? stream_length(st) - stream_rank(st, last) : 0;
-}
-
 static void put_read(struct hf_reply *out, const struct stream *st, const struct stream_group *group)
 {
     hf_reply_bulk_str(out, "entries-read");
@@ -41,7 +35,7 @@ static void put_read(struct hf_reply *out, const struct stream *st, const struct
         hf_reply_null(out);
     else
         hf_reply_int(out, (int64_t)group->read);
-    put_int(out, "lag", lag_of(st, group->last));
+    put_int(out, "lag", stream_count_after(st, group->last));
 }
 
 /* ---- XINFO STREAM -------------------------------------------------------------------------------- */
@@ -209,7 +203,6 @@ static void read_stream(struct hf_read_ctx *cx, const struct hf_args *args, stru
     struct stream_listing l = {.cx = cx, .out = out, .start = out->buf.len};
     bool is_full = args->n > 3;
     int64_t count = SHOWN_DEFAULT;
-    struct stream_names groups;
     struct stream st;
     size_t mark;
 
@@ -226,9 +219,7 @@ static void read_stream(struct hf_read_ctx *cx, const struct hf_args *args, stru
     hf_reply_map(out, N_FACTS + (is_full ? 2 : 3));
     put_facts(out, &st);
     if (!is_full) {
-        stream_list_groups(&st, &groups);
-        put_int(out, "groups", groups.n);
-        stream_free_names(&groups);
+        put_int(out, "groups", stream_count_names(&st, NULL));
         put_entry(out, &st, "first-entry", 0);
         put_entry(out, &st, "last-entry", stream_length(&st) - 1);
         return;
@@ -253,18 +244,15 @@ static void read_groups(struct hf_read_ctx *cx, const struct hf_args *args, stru
     hf_reply_array(out, names.n);
     for (uint32_t i = 0; i < names.n; i++) {
         struct stream_group group = {0};
-        struct stream_names consumers;
 
-        (void)stream_find_group(&st, names.at[i], &group);
-        stream_list_consumers(&st, &group, &consumers);
+        (void)stream_listed_group(&st, &names, i, &group);
         hf_reply_map(out, 6);
         hf_reply_bulk_str(out, "name");
         hf_reply_bulk(out, names.at[i]);
-        put_int(out, "consumers", consumers.n);
+        put_int(out, "consumers", stream_count_names(&st, &group));
         put_int(out, "pending", stream_count_pending(&st, &group));
         put_id(out, "last-delivered-id", group.last);
         put_read(out, &st, &group);
-        stream_free_names(&consumers);
     }
     stream_free_names(&names);
 }
@@ -288,7 +276,7 @@ static void read_consumers(struct hf_read_ctx *cx, const struct hf_args *args, s
     for (uint32_t i = 0; i < names.n; i++) {
         struct stream_consumer c = {0};
 
-        (void)stream_find_consumer(&st, &group, names.at[i], &c);
+        (void)stream_listed_consumer(&st, &group, &names, i, &c);
         hf_reply_map(out, 4);
         hf_reply_bulk_str(out, "name");
         hf_reply_bulk(out, names.at[i]);
@@ -311,9 +299,10 @@ static const struct hf_command xinfo_subcommands[] = {
     {READ("xinfo|stream", -3, read_stream),
      DOC("5.0.0", "O(log N), with FULL O(M) with M the number of entries shown", "key:key [FULL [COUNT count:integer]]",
          "Returns information about a stream.")},
-    {READ("xinfo|groups", 3, read_groups), DOC("5.0.0", "O(G)", "key:key", "Returns the consumer groups of a stream.")},
-    {READ("xinfo|consumers", 4, read_consumers),
-     DOC("5.0.0", "O(C)", "key:key group:string", "Returns the consumers of a group.")},
+    {READ("xinfo|groups", 3, read_groups),
+     DOC("5.0.0", "O(G log N) with G the number of groups", "key:key", "Returns the consumer groups of a stream.")},
+    {READ("xinfo|consumers", 4, read_consumers), DOC("5.0.0", "O(log N + C log C) with C the number of consumers",
+                                                     "key:key group:string", "Returns the consumers of a group.")},
     HF_ROW_HELP("xinfo", HF_GROUP_STREAM),
     {.name = NULL},
 };

@@ -4,6 +4,7 @@ stream_files = files(
   'group.c',
   'hand.c',
   'id.c',
+  'index.c',
   'info.c',
   'pending.c',
   'read.c',

@@ -191,7 +191,7 @@ static void apply_xclaim(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
         else if (!(flags & HF_XCLAIM_JUSTID))
             p.count = stream_one_more(p.count);
         stream_hand_over(&h, &p);
-        if (stream_entry_at(&st, stream_rank(&st, id), &entry))
+        if (stream_find_entry(&st, id, &entry))
             bytes += reply_claimed(out, &entry, flags & HF_XCLAIM_JUSTID);
         n_claimed++;
     }
@@ -277,7 +277,7 @@ static void apply_xautoclaim(struct hf_apply_ctx *cx, struct hf_reader *in, stru
         p.delivered_ms = cx->now_ms;
         p.count = is_id_only ? p.count : stream_one_more(p.count);
         stream_hand_over(&h, &p);
-        if (stream_entry_at(&st, stream_rank(&st, p.id), &entry))
+        if (stream_find_entry(&st, p.id, &entry))
             bytes += reply_claimed(&claimed, &entry, is_id_only);
         n_claimed++;
         count--;
@@ -341,12 +341,8 @@ static int plan_xnack(struct hf_plan *plan, const struct hf_args *args)
 static void release(struct stream *st, struct hf_slice name, struct stream_group *group, struct stream_pending *p,
                     struct hf_slice owner, bool is_pending)
 {
-    struct stream_consumer consumer;
-
-    if (is_pending && !p->is_released && stream_find_consumer(st, group, owner, &consumer)) {
-        consumer.n_pending--;
-        stream_save_consumer(st, group, owner, &consumer);
-    }
+    if (is_pending && !p->is_released)
+        stream_relieve_consumer(st, group, owner);
     if (!is_pending || !p->is_released) {
         group->n_released++;
         stream_save_group(st, name, group);
@@ -422,7 +418,7 @@ static void show_summary(struct hf_reply *out, const struct stream *st, const st
     for (uint32_t i = 0; i < names.n; i++) {
         char text[24];
 
-        if (!stream_find_consumer(st, group, names.at[i], &consumer) || consumer.n_pending == 0)
+        if (!stream_listed_consumer(st, group, &names, i, &consumer) || consumer.n_pending == 0)
             continue;
         hf_reply_array(out, 2);
         hf_reply_bulk(out, names.at[i]);
@@ -473,8 +469,10 @@ static void show_range(struct hf_read_ctx *cx, struct hf_reply *out, const struc
     r->now_ms = st->now_ms;
     r->start = out->buf.len;
     mark = hf_reply_begin(out, HF_REPLY_ARRAY);
-    if (r->count > 0)
-        (void)stream_walk_pending(st, group, stream_rank_pending(st, group, r->first), UINT64_MAX, show_pending, r);
+    if (r->count > 0 && r->consumer)
+        stream_walk_owned(st, group, *r->consumer, r->first, show_pending, r);
+    else if (r->count > 0)
+        stream_walk_pending_from(st, group, r->first, UINT64_MAX, show_pending, r);
     hf_reply_end(out, mark, r->n);
 }
 
@@ -534,7 +532,7 @@ const struct hf_command hf_commands_stream_pending[] = {
          "Acknowledges entries, and returns how many were pending.")},
     {WRITE("xackdel", HF_OP_XACKDEL, -6, HF_CMD_FAST, plan_xackdel, apply_xackdel), .keys = HF_ONE_KEY,
      HF_PLANNED(KEY, 1), HF_EVENT(STREAM, "xdel"),
-     DOC("8.2.0", "O(M log N) with M the number of ids",
+     DOC("8.2.0", "O(M log N) with M the number of ids; with DELREF or ACKED, for each group",
          "key:key group:string [KEEPREF | DELREF | ACKED] IDS numids:integer id:string...",
          "Acknowledges entries and deletes them from the stream.")},
     {WRITE("xnack", HF_OP_XNACK, -7, HF_CMD_FAST, plan_xnack, apply_xnack), .keys = HF_ONE_KEY,
@@ -557,7 +555,7 @@ const struct hf_command hf_commands_stream_pending[] = {
      .flags = HF_CMD_READ,
      .read = read_xpending,
      .keys = HF_ONE_KEY,
-     DOC("5.0.0", "O(log N + M) with M the number of pending entries looked at",
+     DOC("5.0.0", "O(log N + M) with M the entries returned or skipped by IDLE; the summary grows with the consumers",
          "key:key group:string [[IDLE min-idle-time:integer] start:string end:string count:integer [consumer:string]]",
          "Returns the entries that were delivered to consumers and not acknowledged.")},
     {.name = NULL},

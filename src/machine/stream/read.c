@@ -8,6 +8,7 @@
 #include "types/collection.h"
 
 #include "base/mem.h"
+#include "base/util.h"
 
 #include <stdlib.h>
 
@@ -146,6 +147,14 @@ static int compare_delivered(const void *a, const void *b)
     return stream_id_cmp(x->id, y->id);
 }
 
+/* The order of the index by time. */
+static int compare_released_first(const void *a, const void *b)
+{
+    const struct stream_pending *x = a, *y = b;
+
+    return x->is_released != y->is_released ? y->is_released - x->is_released : compare_delivered(a, b);
+}
+
 struct search {
     int64_t until_ms; /* those that were delivered up to then */
     struct stream_pendings *out;
@@ -161,26 +170,45 @@ static bool keep_idle(void *data, const struct stream_pending *pending, struct h
     return true;
 }
 
-/* Pending entries that are idle for so long, the longest first. */
-static void find_idle(const struct stream_handing *h, int64_t idle_ms, struct stream_pendings *out)
+static bool keep_while_idle(void *data, const struct stream_pending *pending, struct hf_slice owner)
+{
+    const struct search *s = data;
+    uint64_t n = s->out->n;
+
+    return keep_idle(data, pending, owner) && s->out->n != n;
+}
+
+/* Pending entries that are idle for so long, the longest first. It may omit those after the first n that are still in
+ * the stream. */
+static void find_idle(const struct stream_handing *h, int64_t idle_ms, uint64_t n, struct stream_pendings *out)
 {
     struct search s = {.until_ms = h->st->now_ms - idle_ms, .out = out};
 
-    (void)stream_walk_pending(h->st, &h->group, 0, HF_ITEMS_WORK_MAX, keep_idle, &s);
+    while (n != 0 && out->n < HF_ITEMS_WORK_MAX) {
+        uint64_t from = out->n;
+
+        stream_walk_by_time(h->st, &h->group, from, hf_min_u64(n, HF_ITEMS_WORK_MAX - from), keep_while_idle, &s);
+        if (out->n - from < n)
+            break;
+        for (; from < out->n; from++)
+            n -= stream_has(h->st, out->at[from].id);
+    }
+    stream_walk_untimed(h->st, &h->group, keep_idle, &s);
     if (out->n != 0)
-        qsort(out->at, out->n, sizeof out->at[0], compare_delivered);
+        qsort(out->at, out->n, sizeof out->at[0],
+              hf_store_level(h->st->store) >= HF_LEVEL_PENDING ? compare_released_first : compare_delivered);
 }
 
 static void read_idle(struct stream_handing *h, struct delivery *d)
 {
     struct stream_pendings idle = {0};
 
-    find_idle(h, d->claim_ms, &idle);
+    find_idle(h, d->claim_ms, d->count, &idle);
     for (uint64_t i = 0; i < idle.n && d->n < d->count && d->bytes < d->bytes_max; i++) {
         struct stream_pending *p = &idle.at[i];
         struct stream_entry entry;
 
-        if (!stream_entry_at(h->st, stream_rank(h->st, p->id), &entry) || stream_id_cmp(entry.id, p->id) != 0) {
+        if (!stream_find_entry(h->st, p->id, &entry)) {
             stream_forget(h, p->id);
             continue;
         }
@@ -203,7 +231,7 @@ static void read_history(struct stream_handing *h, struct delivery *d, struct st
         struct stream_pending *p = &owned.at[i];
         struct stream_entry entry;
 
-        if (stream_entry_at(h->st, stream_rank(h->st, p->id), &entry) && stream_id_cmp(entry.id, p->id) == 0) {
+        if (stream_find_entry(h->st, p->id, &entry)) {
             d->claim_ms = -1;
             reply_delivered(d, &entry, 0, 0);
             p->delivered_ms = h->st->now_ms;
@@ -239,9 +267,13 @@ static bool read_stream(struct stream_handing *h, struct delivery *d, bool is_ne
         read_idle(h, d);
     if (is_new)
         read_new(h, d);
+    is_shown = !is_new || d->n != 0;
+    if (is_shown && !d->is_not_pending)
+        stream_extend_index(h->st, &h->group, STREAM_BY_OWNER, d->n);
+    if (claim_ms >= 0)
+        stream_extend_index(h->st, &h->group, STREAM_BY_TIME, d->n);
     stream_end_handing(h);
     hf_reply_end(out, mark, d->n);
-    is_shown = !is_new || d->n != 0;
     if (!is_shown)
         out->buf.len = start;
     d->claim_ms = claim_ms;
@@ -337,7 +369,8 @@ static int64_t claimable_in_ms(const struct stream *st, const struct stream_grou
 {
     int64_t oldest_ms = INT64_MAX;
 
-    (void)stream_walk_pending(st, group, 0, HF_ITEMS_WORK_MAX, note_oldest, &oldest_ms);
+    stream_walk_by_time(st, group, 0, 1, note_oldest, &oldest_ms);
+    stream_walk_untimed(st, group, note_oldest, &oldest_ms);
     if (oldest_ms == INT64_MAX)
         return claim_ms > CLAIM_LOOK_MS_MIN ? claim_ms : CLAIM_LOOK_MS_MIN;
     if (oldest_ms <= st->now_ms - claim_ms)
@@ -345,34 +378,36 @@ static int64_t claimable_in_ms(const struct stream *st, const struct stream_grou
     return oldest_ms >= st->now_ms ? (claim_ms > 0 ? claim_ms : 1) : claim_ms - (st->now_ms - oldest_ms);
 }
 
-/* Who reads as one of a group takes nothing from others that wait. */
+/* A waiter may leave what it finds to an earlier one and sleep, so a key is named only if there is nothing else. */
 static uint32_t find_ready(struct hf_read_ctx *cx, const struct hf_args *args)
 {
     struct hf_reply none = {.discard = true};
     struct stream_consumer consumer;
     struct stream_options o;
+    uint32_t ready = 0;
 
     if (!stream_read_options(args, true, &o, &none))
         return HF_READY_ANYWAY;
-    for (uint32_t i = 0; i < o.n; i++) {
+    for (uint32_t i = 0; i < o.n && ready != HF_READY_ANYWAY; i++) {
         struct stream_group group;
         struct stream st;
         int64_t ms;
 
         if (!hf_arg_is(args, o.first + o.n + i, ">") || !stream_open_to_read(cx, args->at[o.first + i], &none, &st) ||
             !st.is_there || !stream_find_group(&st, args->at[o.group], &group) ||
-            !stream_find_consumer(&st, &group, args->at[o.group + 1], &consumer) ||
-            (stream_id_next(&group.last) && stream_rank(&st, group.last) < stream_length(&st)))
+            !stream_find_consumer(&st, &group, args->at[o.group + 1], &consumer))
             return HF_READY_ANYWAY;
+        if (stream_count_after(&st, group.last) != 0)
+            ready = ready == 0 ? i + 1 : HF_READY_ANYWAY;
         if (o.claim_ms < 0)
             continue;
         ms = claimable_in_ms(&st, &group, o.claim_ms);
         if (ms == 0)
-            return HF_READY_ANYWAY;
-        if (cx->ready_in_ms == 0 || ms < cx->ready_in_ms)
+            ready = ready == 0 ? o.n + i + 1 : HF_READY_ANYWAY;
+        else if (cx->ready_in_ms == 0 || ms < cx->ready_in_ms)
             cx->ready_in_ms = ms;
     }
-    return 0;
+    return ready;
 }
 
 #define WRITE(name_, op_, arity_, flags_, plan_, apply_)                                                               \
@@ -383,7 +418,7 @@ static uint32_t find_ready(struct hf_read_ctx *cx, const struct hf_args *args)
 const struct hf_command hf_commands_stream_read[] = {
     {WRITE("xreadgroup", HF_OP_XREADGROUP, -7, HF_CMD_DENYOOM, plan_xreadgroup, apply_xreadgroup),
      .waits = waits_to_read, .find_ready = find_ready, .keys = HF_KEYS_BEHIND_STREAMS(4),
-     DOC("5.0.0", "O(M log N) with M the number of entries returned; with CLAIM also O(P) with P those pending",
+     DOC("5.0.0", "O(M log N) with M the number of entries returned",
          "GROUP group:string consumer:string [COUNT count:integer] [BLOCK milliseconds:integer] [CLAIM "
          "min-idle-time:integer] [NOACK] STREAMS key:key... id:string...",
          "Returns entries that were not yet delivered to the group (id >), or the consumer's own pending entries.")},

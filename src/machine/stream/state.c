@@ -11,6 +11,20 @@
 
 #define FACTS_BYTES 80u
 
+bool stream_repeats_lookups(const struct stream *st)
+{
+    return hf_store_level(st->store) < HF_LEVEL_PENDING;
+}
+
+uint64_t stream_seek(const struct stream *st, uint64_t place, const struct hf_buf *name)
+{
+    struct hf_bound bound = {.place = place, .has_name = name != NULL};
+
+    if (name)
+        bound.name = hf_buf_slice(name);
+    return hf_store_items_before(st->store, st->key, &bound);
+}
+
 /* ---- the facts ----------------------------------------------------------------------------------- */
 
 static void put_facts(struct hf_buf *to, const struct stream_facts *f)
@@ -110,7 +124,7 @@ static uint64_t place_of(struct stream_id id)
 /* Rank of the first entry among all items. */
 static uint64_t first_entry(const struct stream *st)
 {
-    return hf_store_items_before(st->store, st->key, &(struct hf_bound){.place = HF_STREAM_ENTRIES});
+    return stream_seek(st, HF_STREAM_ENTRIES, NULL);
 }
 
 uint64_t stream_length(const struct stream *st)
@@ -118,17 +132,27 @@ uint64_t stream_length(const struct stream *st)
     return st->is_there ? hf_store_items(st->store, st->key) - first_entry(st) : 0;
 }
 
-uint64_t stream_rank(const struct stream *st, struct stream_id id)
+static uint64_t seek_entry(const struct stream *st, struct stream_id id)
 {
     uint8_t name[STREAM_ID_BYTES];
     struct hf_buf bytes = {name, 0, sizeof name};
-    struct hf_bound bound = {.place = place_of(id), .has_name = true};
 
-    if (!st->is_there)
-        return 0;
     stream_put_id(&bytes, id);
-    bound.name = hf_buf_slice(&bytes);
-    return hf_store_items_before(st->store, st->key, &bound) - first_entry(st);
+    return stream_seek(st, place_of(id), &bytes);
+}
+
+uint64_t stream_rank(const struct stream *st, struct stream_id id)
+{
+    return st->is_there ? seek_entry(st, id) - first_entry(st) : 0;
+}
+
+uint64_t stream_count_after(const struct stream *st, struct stream_id id)
+{
+    if (!st->is_there || !stream_id_next(&id))
+        return 0;
+    if (stream_repeats_lookups(st))
+        return stream_length(st) - stream_rank(st, id);
+    return hf_store_items(st->store, st->key) - seek_entry(st, id);
 }
 
 static bool load_entry(const struct hf_item *item, struct stream_entry *out)
@@ -148,11 +172,21 @@ bool stream_entry_at(const struct stream *st, uint64_t rank, struct stream_entry
            load_entry(&item, out);
 }
 
+bool stream_find_entry(const struct stream *st, struct stream_id id, struct stream_entry *out)
+{
+    struct hf_item item;
+
+    if (stream_repeats_lookups(st))
+        return stream_entry_at(st, stream_rank(st, id), out) && stream_id_cmp(out->id, id) == 0;
+    return st->is_there && hf_store_item_at(st->store, st->key, seek_entry(st, id), &item) && load_entry(&item, out) &&
+           stream_id_cmp(out->id, id) == 0;
+}
+
 bool stream_has(const struct stream *st, struct stream_id id)
 {
     struct stream_entry entry;
 
-    return stream_entry_at(st, stream_rank(st, id), &entry) && stream_id_cmp(entry.id, id) == 0;
+    return stream_find_entry(st, id, &entry);
 }
 
 struct walk {

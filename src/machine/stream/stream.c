@@ -626,14 +626,15 @@ static uint32_t find_ready(struct hf_read_ctx *cx, const struct hf_args *args)
 const struct hf_command hf_commands_stream[] = {
     {WRITE("xadd", HF_OP_XADD, -5, HF_CMD_FAST | HF_CMD_DENYOOM, plan_xadd, apply_xadd), HF_PLANNED(KEY, 1),
      HF_EVENT(STREAM, "xadd"),
-     DOC("5.0.0", "O(log N)",
+     DOC("5.0.0", "O(log N), and as XTRIM",
          "key:key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMPAUTO pid:string | IDMP pid:string iid:string] [(MAXLEN "
          "| "
          "MINID) [= | ~] threshold:string [LIMIT count:integer]] (* | id:string) (field:string value:string)...",
          "Adds an entry to a stream, and returns its id. With IDMP an entry that the producer has sent before is not "
          "added again.")},
     {WRITE("xtrim", HF_OP_XTRIM, -4, 0, plan_xtrim, apply_xtrim), HF_PLANNED(KEY, 0), HF_EVENT(STREAM, "xtrim"),
-     DOC("5.0.0", "O(log N)",
+     DOC("5.0.0",
+         "O(log N); with DELREF or ACKED O(G M log N) for G groups and M entries deleted or skipped as pending",
          "key:key (MAXLEN | MINID) [= | ~] threshold:string [LIMIT count:integer] [KEEPREF | DELREF | ACKED]",
          "Deletes entries from the start of a stream.")},
     {WRITE("xdel", HF_OP_XDEL, -3, HF_CMD_FAST, plan_xdel, apply_xdel), HF_PLANNED(KEY, 1), HF_EVENT(STREAM, "xdel"),
@@ -641,7 +642,7 @@ const struct hf_command hf_commands_stream[] = {
          "Deletes entries and returns the number deleted.")},
     {WRITE("xdelex", HF_OP_XDELEX, -5, HF_CMD_FAST, plan_xdelex, apply_xdelex), HF_PLANNED(KEY, 1),
      HF_EVENT(STREAM, "xdel"),
-     DOC("8.2.0", "O(M log N) with M the number of ids",
+     DOC("8.2.0", "O(M log N) with M the number of ids; with DELREF or ACKED, for each group",
          "key:key [KEEPREF | DELREF | ACKED] IDS numids:integer id:string...",
          "Deletes entries. Optionally removes them from pending lists too, or deletes only those that all groups have "
          "acknowledged.")},

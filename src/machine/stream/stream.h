@@ -10,6 +10,8 @@
  *   3              the same ids in order of arrival: producer, number
  *   4 + 2g         a consumer of group number g, encoded like a group
  *   5 + 2g         a pending entry of that group: id, data, name of the consumer
+ *   2^62 + 2g      that group's index by consumer: the consumer's name as above, and the id and data of a pending entry
+ *   2^62 + 2g + 1  its index by time: big-endian u64 (the time of delivery + 1, or 0 if released), id, data
  *   2^63 and up    an entry: id, fields. The low bits are the first half of the id, or all ones if it does not fit
  *
  * An id is two big-endian u64. A name passed to these functions must not point into memory borrowed from the store. */
@@ -51,11 +53,15 @@ struct stream {
     struct stream_facts facts;
 };
 
+enum stream_index { STREAM_BY_OWNER, STREAM_BY_TIME, STREAM_INDEXES };
+
 struct stream_group {
     uint64_t number;
     struct stream_id last; /* the last id delivered to a consumer */
     uint64_t read;         /* entries added up to `last`, or STREAM_READ_IS_UNKNOWN */
     uint64_t n_released;   /* pending entries without a consumer (XNACK) */
+    /* Each index has the pending entries before this id. Stored only if there is an index. */
+    struct stream_id index_end[STREAM_INDEXES];
 };
 
 struct stream_consumer {
@@ -68,6 +74,12 @@ struct stream_pending {
     bool is_released;
     int64_t delivered_ms; /* log time */
     uint64_t count;       /* number of deliveries */
+};
+
+/* A growable array. */
+struct stream_pendings {
+    struct stream_pending *at; /* release with hf_free */
+    uint64_t n, cap;
 };
 
 struct stream_entry {
@@ -100,14 +112,22 @@ bool stream_open_groups(struct hf_apply_ctx *cx, struct hf_slice key, struct hf_
 /* Gives the changes so far the keyspace event of this op, whatever the command. HF_OP_XACK has none. */
 void stream_report(struct hf_apply_ctx *cx, uint16_t op);
 bool stream_open_to_read(struct hf_read_ctx *cx, struct hf_slice key, struct hf_reply *out, struct stream *st);
+/* Below HF_LEVEL_PENDING, commands repeat lookups whose result they know, because the count of steps is replicated. */
+bool stream_repeats_lookups(const struct stream *st);
+/* Returns the rank among all items of the first one at this place, or of the first one there from this name on. */
+uint64_t stream_seek(const struct stream *st, uint64_t place, const struct hf_buf *name);
 /* Stores the metadata, creating the stream if it does not exist. */
 void stream_save(struct stream *st);
 
 uint64_t stream_length(const struct stream *st);
 /* Returns the number of entries before this id. */
 uint64_t stream_rank(const struct stream *st, struct stream_id id);
+/* Returns the number of entries after this id. */
+uint64_t stream_count_after(const struct stream *st, struct stream_id id);
 /* Gets an entry by rank. Its fields are borrowed until the next call on the store. */
 bool stream_entry_at(const struct stream *st, uint64_t rank, struct stream_entry *out);
+/* The same by id. */
+bool stream_find_entry(const struct stream *st, struct stream_id id, struct stream_entry *out);
 bool stream_has(const struct stream *st, struct stream_id id);
 /* Visits at most n entries, starting at this rank. */
 typedef bool (*stream_entry_cb)(void *data, const struct stream_entry *entry);
@@ -131,6 +151,8 @@ bool stream_list_entry(void *listing, const struct stream_entry *entry);
 
 /* ---- groups (group.c) --------------------------------------------------------------------- */
 
+/* Appends a name as the items of groups and consumers begin. */
+void stream_put_name(struct hf_buf *to, struct hf_slice name);
 bool stream_find_group(const struct stream *st, struct hf_slice name, struct stream_group *out);
 void stream_save_group(struct stream *st, struct hf_slice name, const struct stream_group *group);
 void stream_drop_group(struct stream *st, struct hf_slice name, const struct stream_group *group);
@@ -138,6 +160,8 @@ bool stream_find_consumer(const struct stream *st, const struct stream_group *gr
                           struct stream_consumer *out);
 void stream_save_consumer(struct stream *st, const struct stream_group *group, struct hf_slice name,
                           const struct stream_consumer *consumer);
+/* Counts one pending entry less for this consumer. */
+void stream_relieve_consumer(struct stream *st, const struct stream_group *group, struct hf_slice name);
 void stream_drop_consumer(struct stream *st, const struct stream_group *group, struct hf_slice name);
 
 /* All group or consumer names, sorted. They are copies; free them with stream_free_names. */
@@ -149,9 +173,20 @@ struct stream_names {
 void stream_list_groups(const struct stream *st, struct stream_names *out);
 void stream_list_consumers(const struct stream *st, const struct stream_group *group, struct stream_names *out);
 void stream_free_names(struct stream_names *names);
+/* Get the group or consumer at this index of a list. It must not have changed since. */
+bool stream_listed_group(const struct stream *st, const struct stream_names *names, uint32_t i,
+                         struct stream_group *out);
+bool stream_listed_consumer(const struct stream *st, const struct stream_group *group, const struct stream_names *names,
+                            uint32_t i, struct stream_consumer *out);
+/* Counts the consumers of a group, or the groups if it is NULL. */
+uint64_t stream_count_names(const struct stream *st, const struct stream_group *group);
 /* Finds the index of a name. Returns false if it is not in the list. */
 bool stream_find_name(const struct stream_names *names, struct hf_slice name, uint32_t *i);
 
+/* The id and data of a pending entry. */
+#define STREAM_PENDING_BYTES (STREAM_ID_BYTES + 17u)
+void stream_put_pending(struct hf_buf *to, const struct stream_pending *pending);
+struct stream_pending stream_load_pending(const uint8_t *p);
 /* Pending entries, by rank within the group. `consumer` is borrowed until the next call on the store. */
 uint64_t stream_count_pending(const struct stream *st, const struct stream_group *group);
 uint64_t stream_rank_pending(const struct stream *st, const struct stream_group *group, struct stream_id id);
@@ -165,20 +200,51 @@ bool stream_find_pending(const struct stream *st, const struct stream_group *gro
 typedef bool (*stream_pending_cb)(void *data, const struct stream_pending *pending, struct hf_slice consumer);
 bool stream_walk_pending(const struct stream *st, const struct stream_group *group, uint64_t rank, uint64_t n,
                          stream_pending_cb cb, void *data);
+/* The same, starting at this id. */
+void stream_walk_pending_from(const struct stream *st, const struct stream_group *group, struct stream_id first,
+                              uint64_t n, stream_pending_cb cb, void *data);
+/* Where an id is pending, or would be. Valid until an item is added or removed. Free `owner` after use. */
+struct stream_slot {
+    uint64_t rank; /* among all items */
+    bool is_used;
+    struct stream_pending pending;
+    struct hf_buf owner;
+};
+bool stream_find_slot(const struct stream *st, const struct stream_group *group, struct stream_id id,
+                      struct stream_slot *out);
+/* Replaces the content of the slot, which must be that of this id. NULL empties it. */
+void stream_fill_slot(struct stream *st, const struct stream_group *group, struct stream_slot *slot,
+                      const struct stream_pending *pending, struct hf_slice consumer);
 /* Inserts or replaces. */
 void stream_save_pending(struct stream *st, const struct stream_group *group, const struct stream_pending *pending,
                          struct hf_slice consumer);
-bool stream_drop_pending(struct stream *st, const struct stream_group *group, struct stream_id id);
+void stream_drop_pending(struct stream *st, const struct stream_group *group, struct stream_id id);
 /* Drops a pending entry and updates the counts of its group and consumer. Returns false if it is not pending. */
 bool stream_acknowledge(struct stream *st, struct hf_slice name, struct stream_group *group, struct stream_id id);
 
+/* ---- indexes of pending entries (index.c) ------------------------------------------------- */
+
+/* Follows a change of a slot, which still describes the former content. The arguments are those of stream_fill_slot. */
+void stream_update_indexes(struct stream *st, const struct stream_group *group, const struct stream_slot *slot,
+                           const struct stream_pending *pending, struct hf_slice consumer);
+/* Follows the delivery of n entries. The caller must save the group. */
+void stream_extend_index(struct stream *st, struct stream_group *group, enum stream_index index, uint64_t n);
+bool stream_has_index(const struct stream_group *group, enum stream_index index);
+void stream_drop_indexes(struct stream *st, const struct stream_group *group);
+/* Drops all pending entries of a consumer, as stream_find_owned has found them. */
+void stream_drop_owned(struct stream *st, struct stream_group group, struct hf_slice who,
+                       const struct stream_pendings *owned);
+/* Visits the consumer's pending entries from this id on, in order. cb must skip those of others. */
+void stream_walk_owned(const struct stream *st, const struct stream_group *group, struct hf_slice who,
+                       struct stream_id first, stream_pending_cb cb, void *data);
+/* Visits at most n entries of the index by time from this rank on, without their consumers. */
+void stream_walk_by_time(const struct stream *st, const struct stream_group *group, uint64_t rank, uint64_t n,
+                         stream_pending_cb cb, void *data);
+/* Visits at most HF_ITEMS_WORK_MAX of the pending entries that this index lacks. */
+void stream_walk_untimed(const struct stream *st, const struct stream_group *group, stream_pending_cb cb, void *data);
+
 /* ---- delivery (hand.c) -------------------------------------------------------------------- */
 
-/* A growable array. */
-struct stream_pendings {
-    struct stream_pending *at; /* release with hf_free */
-    uint64_t n, cap;
-};
 void stream_keep_pending(struct stream_pendings *all, const struct stream_pending *p);
 /* Finds at most n of the consumer's n_owned pending entries that follow the id `after`. */
 void stream_find_owned(const struct stream *st, const struct stream_group *group, struct hf_slice who, uint64_t n_owned,

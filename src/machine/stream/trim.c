@@ -1,6 +1,7 @@
 /* trim.c: deletes stream entries, individually or from the start, and updates the groups in which they are pending. */
 #include "stream/stream.h"
 
+#include "base/util.h"
 #include "command/args.h"
 #include "command/ops.h"
 #include "types/collection.h"
@@ -18,7 +19,7 @@ static bool is_acknowledged(const struct stream *st, const struct stream_names *
     bool is_done = true;
 
     for (uint32_t i = 0; i < groups->n && is_done; i++)
-        is_done = stream_find_group(st, groups->at[i], &group) && stream_id_cmp(group.last, id) >= 0 &&
+        is_done = stream_listed_group(st, groups, i, &group) && stream_id_cmp(group.last, id) >= 0 &&
                   !stream_find_pending(st, &group, id, &pending, &owner);
     hf_buf_free(&owner);
     return is_done;
@@ -191,7 +192,7 @@ static bool note_id(void *data, const struct stream_entry *entry)
     return true;
 }
 
-/* Entry by entry, because of the groups; those that are still pending stay. */
+/* Below HF_LEVEL_PENDING: entry by entry. Those that are still pending stay. */
 static uint64_t trim_each(struct stream *st, uint64_t n, uint64_t n_looked_at, enum stream_refs refs)
 {
     struct stream_names groups;
@@ -203,6 +204,99 @@ static uint64_t trim_each(struct stream *st, uint64_t n, uint64_t n_looked_at, e
     for (size_t at = 0; at < ids.len && n_deleted < n; at += STREAM_ID_BYTES)
         n_deleted += delete_entry(st, &groups, stream_load_id(ids.data + at), refs) == STREAM_DELETED;
     hf_buf_free(&ids);
+    stream_free_names(&groups);
+    return n_deleted;
+}
+
+/* Consecutive entries of the stream. */
+#define RUN_MAX 256u
+struct run {
+    struct stream_id ids[RUN_MAX];
+    bool is_pending[RUN_MAX];
+    uint32_t n, at; /* the latter is the first that has not been compared with the pending entries yet */
+};
+
+static bool note_in_run(void *data, const struct stream_entry *entry)
+{
+    struct run *r = data;
+
+    r->is_pending[r->n] = false;
+    r->ids[r->n++] = entry->id;
+    return true;
+}
+
+static bool mark_pending(void *data, const struct stream_pending *p, struct hf_slice owner)
+{
+    struct run *r = data;
+
+    (void)owner;
+    for (int order; r->at < r->n && (order = stream_id_cmp(r->ids[r->at], p->id)) <= 0; r->at++)
+        r->is_pending[r->at] |= order == 0;
+    return r->at < r->n;
+}
+
+/* Marks the entries that are pending in the group. A new search skips the pending entries of deleted ids. */
+static void mark_run(const struct stream *st, const struct stream_group *group, struct run *r)
+{
+    r->at = 0;
+    for (uint32_t from = UINT32_MAX; r->at < r->n && r->at != from;) {
+        from = r->at;
+        stream_walk_pending_from(st, group, r->ids[from], r->n - from, mark_pending, r);
+    }
+}
+
+/* Deletes at most n entries of the run, which begins at this rank. Returns their number. */
+static uint64_t trim_run(struct stream *st, const struct stream_names *groups, struct run *r, uint64_t rank, uint64_t n,
+                         enum stream_refs refs)
+{
+    struct stream_group group;
+    uint64_t n_deleted = 0;
+
+    for (uint32_t g = 0; g < groups->n; g++) {
+        if (refs == STREAM_ACKED_ONLY ? stream_listed_group(st, groups, g, &group)
+                                      : stream_find_group(st, groups->at[g], &group))
+            mark_run(st, &group, r);
+        for (uint32_t i = 0; i < r->n && refs == STREAM_DELETE_REFS; i++) {
+            if (r->is_pending[i])
+                (void)stream_acknowledge(st, groups->at[g], &group, r->ids[i]);
+            r->is_pending[i] = false;
+        }
+    }
+    for (uint32_t i = 0; i < r->n && n_deleted < n; i++) {
+        uint32_t from = i;
+
+        while (i < r->n && !r->is_pending[i] && n_deleted + (i - from) < n)
+            i++;
+        stream_cut(st, rank + from - n_deleted, i - from);
+        n_deleted += i - from;
+    }
+    return n_deleted;
+}
+
+/* Deletes at most n of the first n_looked_at entries. It reads no further than it must, and with ACKED not beyond the
+ * slowest group. */
+static uint64_t trim_runs(struct stream *st, uint64_t n, uint64_t n_looked_at, enum stream_refs refs)
+{
+    struct stream_id last = STREAM_ID_LAST;
+    uint64_t n_deleted = 0, n_read = 0;
+    struct stream_names groups;
+    struct stream_group group;
+    struct run r;
+
+    stream_list_groups(st, &groups);
+    for (uint32_t g = 0; g < groups.n && refs == STREAM_ACKED_ONLY; g++)
+        if (stream_listed_group(st, &groups, g, &group) && stream_id_cmp(group.last, last) < 0)
+            last = group.last;
+    if (stream_id_next(&last))
+        n_looked_at = hf_min_u64(n_looked_at, stream_rank(st, last));
+    for (r.n = 1; r.n != 0 && n_read < n_looked_at && n_deleted < n; n_read += r.n) {
+        uint64_t n_kept = n_read - n_deleted;
+
+        r.n = 0;
+        stream_walk(st, n_kept, hf_min_u64(hf_min_u64(n - n_deleted + n_kept, RUN_MAX), n_looked_at - n_read), false,
+                    note_in_run, &r);
+        n_deleted += trim_run(st, &groups, &r, n_kept, n - n_deleted, refs);
+    }
     stream_free_names(&groups);
     return n_deleted;
 }
@@ -223,7 +317,8 @@ uint64_t stream_apply_trim(struct stream *st, const struct stream_trim *trim)
     if (trim->refs != STREAM_KEEP_REFS) {
         uint64_t n_looked_at = trim->kind == STREAM_TRIM_ID || trim->refs == STREAM_DELETE_REFS ? n : length;
 
-        return trim_each(st, n, n_looked_at < HF_ITEMS_WORK_MAX ? n_looked_at : HF_ITEMS_WORK_MAX, trim->refs);
+        return (stream_repeats_lookups(st) ? trim_each : trim_runs)(st, n, hf_min_u64(n_looked_at, HF_ITEMS_WORK_MAX),
+                                                                    trim->refs);
     }
     stream_cut(st, 0, n);
     return n;

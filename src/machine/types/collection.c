@@ -129,6 +129,15 @@ void hf_items_add(struct hf_apply_ctx *cx, enum hf_type type, struct hf_slice to
     hf_buf_free(&bytes);
 }
 
+/* The indexes of a stream, with at most two items for each pending entry, do not count towards the limit. */
+static uint64_t count_indexed(struct hf_store *s, struct hf_slice key, enum hf_type type)
+{
+    if (type != HF_TYPE_STREAM || hf_store_level(s) < HF_LEVEL_PENDING)
+        return 0;
+    return hf_store_items_before(s, key, &(struct hf_bound){.place = HF_STREAM_ENTRIES}) -
+           hf_store_items_before(s, key, &(struct hf_bound){.place = HF_STREAM_INDEXES});
+}
+
 bool hf_items_copy(struct hf_apply_ctx *cx, struct hf_slice from, const struct hf_row *row, struct hf_slice to,
                    struct hf_reply *out)
 {
@@ -144,7 +153,7 @@ bool hf_items_copy(struct hf_apply_ctx *cx, struct hf_slice from, const struct h
         return false;
     }
     (void)hf_store_items_info(cx->store, from, &info);
-    if (info.count > HF_ITEMS_WORK_MAX || info.bytes > HF_COPY_BYTES_MAX) {
+    if (info.count > HF_ITEMS_WORK_MAX + count_indexed(cx->store, from, row->type) || info.bytes > HF_COPY_BYTES_MAX) {
         hf_reply_errorf(out, "ERR a collection of more than %u elements or %u bytes can not be copied",
                         HF_ITEMS_WORK_MAX, HF_COPY_BYTES_MAX);
         return false;

@@ -383,6 +383,22 @@ uint32_t member_seek(struct hf_slice leaf, const struct item_sum *sum, bool has_
     return (uint32_t)(1 + low * size);
 }
 
+uint32_t item_list_ties(struct hf_slice leaf, uint32_t at, uint64_t score, uint32_t *offsets, uint32_t n_max)
+{
+    uint32_t n = 0;
+
+    while (n < n_max && leaf.len - at >= SCORE_BYTES + 3u && hf_load_u64(leaf.ptr + at) == score) {
+        uint32_t size = SCORE_BYTES + size_of_bytes(leaf.ptr + at + SCORE_BYTES);
+
+        if (size > leaf.len - at)
+            break;
+        offsets[n++] = at;
+        at += size;
+    }
+    offsets[n] = at;
+    return n;
+}
+
 static void write_outside(struct hf_buf *to, const struct item *item)
 {
     hf_buf_put_u64(to, item->outside);

@@ -140,6 +140,9 @@ uint32_t element_skip(struct hf_slice leaf, const struct item_sum *sum, uint64_t
 uint32_t item_seek(struct hf_slice leaf, uint64_t position, uint64_t *n);
 /* The same for a set or a sorted set, given the sums of the leaf. It bisects if all members have the same length. */
 uint32_t member_seek(struct hf_slice leaf, const struct item_sum *sum, bool has_scores, uint64_t position, uint64_t *n);
+/* Stores the offsets of at most n_max consecutive items with this score, from `at` on, and then that of their end.
+ * Returns their number. */
+uint32_t item_list_ties(struct hf_slice leaf, uint32_t at, uint64_t score, uint32_t *offsets, uint32_t n_max);
 /* Appends an item in its leaf format. For a large item, item->outside must be the id of its tree node. */
 void item_write(struct hf_buf *to, const struct item *item);
 /* Also works for large items. */

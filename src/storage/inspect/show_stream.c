@@ -37,6 +37,8 @@ static void read_group(struct show_part *p, struct hf_reader *in)
     p->id = hf_read_bytes(in, ID_BYTES);
     p->count = hf_read_u64(in); /* UINT64_MAX = not known */
     (void)hf_read_u64(in);
+    if (hf_reader_left(in) != 0) /* where its indexes end */
+        (void)hf_read_bytes(in, (size_t)2 * ID_BYTES);
     hf_buf_put_u64(&p->groups, number);
     hf_buf_put_slice(&p->groups, p->name);
 }
@@ -135,7 +137,7 @@ int show_stream_next(struct show_cursor *c)
 {
     uint64_t last = c->table->place == HF_STREAM_GROUPS    ? HF_STREAM_GROUPS
                     : c->table->place == HF_STREAM_ENTRIES ? UINT64_MAX
-                                                           : HF_STREAM_ENTRIES - 1;
+                                                           : HF_STREAM_INDEXES - 1;
     int rc;
 
     if (c->part.n_left != 0) {

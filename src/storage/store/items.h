@@ -28,6 +28,7 @@
 #define HF_STREAM_GROUPS    1u
 #define HF_STREAM_CONSUMERS 4u /* of the first group; add 2 for each further group */
 #define HF_STREAM_PENDING   5u /* likewise */
+#define HF_STREAM_INDEXES   (1ull << 62)
 #define HF_STREAM_ENTRIES   (1ull << 63)
 
 static inline bool hf_type_is_collection(enum hf_type type)

@@ -206,6 +206,14 @@ bool hf_store_fits(struct hf_store *s, uint64_t bytes)
     return !m->is_exceeded;
 }
 
+bool hf_store_has_slack(const struct hf_store *s, uint64_t bytes)
+{
+    const struct hf_meter *m = &s->meter.now;
+
+    return s->err == 0 && (m->limit_bytes == 0 || m->bytes + bytes < m->limit_bytes / 4) &&
+           (m->limit_steps == 0 || steps_so_far(s) < m->limit_steps / 4);
+}
+
 bool hf_store_charge(struct hf_store *s, uint64_t steps)
 {
     store_charge(s, hf_min_u64(steps, CHARGE_MAX));

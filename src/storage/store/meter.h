@@ -39,6 +39,9 @@ struct hf_meter hf_store_swap_meter(struct hf_store *s, struct hf_meter next);
 uint64_t hf_store_meter_limit(const struct hf_store *s);
 /* Returns the steps that the request may still take, or UINT64_MAX without a limit. */
 uint64_t hf_store_steps_left(const struct hf_store *s);
+/* Whether the request, with this much more memory, has used less than a quarter of each limit. Work that can wait is
+ * done only then, so that it does not make the request fail. */
+bool hf_store_has_slack(const struct hf_store *s, uint64_t bytes);
 /* Unlike other functions, the next two may be called during a visit. */
 /* Whether the steps are within their limit, and the count leaves room for this much temporary memory. If not, the meter
  * is exceeded from now on. */

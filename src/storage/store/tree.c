@@ -422,6 +422,28 @@ static bool is_behind_all(struct hf_store *s, const struct hf_bound *bound, cons
            is_behind(s, bound, last.position, &last);
 }
 
+#define TIES_MAX 128u /* that one bisection covers */
+
+/* Skips the item at the end of the path, which the bound is after, and those of the following ones with the bound's
+ * score that it is after too. Returns the next offset. All pending entries of a group have the same score. */
+static uint32_t skip_ties(struct hf_store *s, const struct hf_bound *bound, struct hf_slice leaf, struct path *p)
+{
+    uint32_t offsets[TIES_MAX + 1], low = 0;
+    uint32_t high = item_list_ties(leaf, p->item.at + p->item.size, bound->place, offsets, TIES_MAX);
+    struct item item;
+
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+
+        if (item_read(leaf, offsets[middle], &item) && is_behind(s, bound, item.position, &item))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    p->rank += 1 + low;
+    return offsets[low];
+}
+
 bool tree_find_bound(struct hf_store *s, struct row *root, const struct hf_bound *bound, struct path *out)
 {
     struct hf_item whole;
@@ -456,8 +478,7 @@ bool tree_find_bound(struct hf_store *s, struct row *root, const struct hf_bound
                             tree_item(s, &out->item, &whole) && hf_slice_eq(whole.name, bound->name);
             return s->err == 0;
         }
-        at += out->item.size;
-        out->rank++;
+        at = skip_ties(s, bound, leaf, out);
     }
     return end_at_gap(out, at) && s->err == 0;
 }

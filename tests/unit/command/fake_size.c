@@ -109,6 +109,13 @@ bool hf_store_charge(struct hf_store *s, uint64_t steps)
     return true;
 }
 
+bool hf_store_has_slack(const struct hf_store *s, uint64_t bytes)
+{
+    (void)s;
+    (void)bytes;
+    return true;
+}
+
 uint64_t hf_store_steps_left(const struct hf_store *s)
 {
     (void)s;
