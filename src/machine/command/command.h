@@ -221,6 +221,8 @@ struct hf_waits {
     uint32_t keys_max;  /* only this many leading keys; 0 = all */
     bool is_shared;     /* new data is for all waiters, not only the first */
     bool is_timed;      /* time alone can make it ready: find_ready sets ready_in_ms */
+    uint32_t group;     /* XREADGROUP: position of the group's name. New data is for one waiter of each group */
+    int64_t idle_ms;    /* with is_timed: it claims entries that have been idle so long */
 };
 
 /* The ACL categories of Redis, as bits in the order in which Redis lists them. */
@@ -354,7 +356,8 @@ struct hf_command {
     /* For rows with `waits`: checks whether the command would find data now. Returns the 1-based number of the key that
      * has it, with HF_READY_FAILS set if another key makes the command fail with WRONGTYPE. Otherwise returns 0; or
      * HF_READY_WRONG_TYPE if a key has another type, which is an error only before the command has blocked; or
-     * HF_READY_ANYWAY if there is an error to report, or no key whose wait queue matters. */
+     * HF_READY_ANYWAY if there is an error to report, or no key whose wait queue matters. An entry to claim has the
+     * number of its key plus the number of keys. */
     uint32_t (*find_ready)(struct hf_read_ctx *cx, const struct hf_args *args);
     /* Adds the weight of a payload (budget.h). Without it, the op has that of the table in weight.c. Any thread. */
     void (*weigh)(struct hf_weight *w, struct hf_reader *in);

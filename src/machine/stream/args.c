@@ -104,6 +104,8 @@ bool stream_read_waits(const struct hf_args *args, bool is_group, struct hf_wait
         return false;
     out->timeout_ms = o.block_ms;
     out->is_timed = is_group && o.claim_ms >= 0;
+    out->group = o.group;
+    out->idle_ms = o.claim_ms;
     return true;
 }
 

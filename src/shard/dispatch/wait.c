@@ -106,6 +106,16 @@ void hf_waiter_call(struct hf_waiter *w)
         call_now(w);
 }
 
+void hf_waiter_rouse(struct hf_waiter *w, bool is_call)
+{
+    if (w->state == WAITING && !w->d->is_stopped) {
+        w->state = DEFERRED;
+        hf_chore_append(w->d, &w->chore, hf_waiters_account(w->chore.realm));
+    }
+    w->must_look = true;
+    w->is_called |= is_call;
+}
+
 static void on_lines_timer(struct hf_timer *timer)
 {
     struct hf_dispatcher *d = timer->data;
@@ -248,6 +258,8 @@ static void wait_on(struct hf_waiter *w)
         w->state = WAITING;
         if (w->is_over) /* the timeout has expired during a look at a state that may be outdated */
             end_soon(w);
+        else if (w->must_look)
+            hf_waiter_rouse(w, false);
     }
 }
 
@@ -287,7 +299,7 @@ static void on_looked(struct hf_state_read *read)
         key = w->has_waited ? 0 : HF_READY_ANYWAY;
     else if (fails)
         key = w->has_waited ? key - HF_READY_FAILS : HF_READY_ANYWAY;
-    if (key == 0 && ready_in_ms != 0)
+    if (ready_in_ms != 0 && hf_waiter_claims_first(w))
         w->d->env->timer_start(w->d->env, &w->ready_timer, ready_in_ms < READY_MS_MAX ? ready_in_ms : READY_MS_MAX);
     w->state = WAITING;
     earlier = w->is_called ? NULL : hf_waiter_find_earlier(w, key);
@@ -316,6 +328,7 @@ static void look(struct hf_waiter *w)
         return;
     }
     w->state = LOOKING;
+    w->must_look = false;
     memset(read, 0, sizeof *read);
     read->data = w->req;
     read->cb = on_looked;
@@ -442,6 +455,7 @@ static void take(struct hf_waiter *w)
 
         *takes = (struct load){takes->n + 1, takes->bytes + w->op.take.bytes, takes->work_ns + w->op.take.turn.work_ns};
         w->state = TAKING;
+        w->must_look = false;
         hf_crash_point("wait-submitted");
     } else if (rc == HF_E_NOT_LEADER && !is_leading(w)) {
         hf_waiter_go_back(w);
@@ -497,15 +511,15 @@ static void on_timer(struct hf_timer *timer)
     end_soon(timer->data);
 }
 
-/* A waiter that is busy looks again by itself. */
+/* A read that is busy looks again by itself. */
 static void on_ready_timer(struct hf_timer *timer)
 {
     struct hf_waiter *w = timer->data;
 
-    if (w->state == DEFERRED || (w->state == WAITING && w->req->command->flags & HF_CMD_READ))
+    if (!(w->req->command->flags & HF_CMD_READ))
+        hf_waiter_rouse(w, false);
+    else if (w->state == WAITING || w->state == DEFERRED)
         hf_waiter_call(w);
-    else if (w->state == WAITING)
-        look(w);
 }
 
 void hf_waiter_start_timer(struct hf_waiter *w)
@@ -539,6 +553,8 @@ static void attend(struct hf_waiter *w, bool may_end)
         call_now(w);
     else if (w->is_over && may_end)
         end_now(w);
+    else if (w->must_look && may_end)
+        look(w);
 }
 
 static bool on_chore(struct hf_chore *chore)

@@ -9,6 +9,11 @@
  * may have failed, or have taken from another of its keys. A new waiter joins the end of the line and leaves what it
  * finds to the earlier ones, until its timeout expires. It then proposes its command too, as there may be enough.
  *
+ * XREADGROUP waits in a line of its group, and with CLAIM in a second one, where the shortest idle time comes first.
+ * The feed does not say how much a group has left, so the first waiter of such a line looks again after each change,
+ * and when it becomes the first. Only it keeps a timer for claims. So that a burst needs no commit for each consumer,
+ * each XADD also calls one waiter of each group.
+ *
  * When the leader changes, all waiters return to their nodes and queue at the next leader in the order of their
  * tickets. They keep their sequence numbers, under which they find what was taken for them (types/take.c), so the
  * outcome is not unknown. To give them time to arrive, a new leader serves nobody for LINE_OPENS_MS.
@@ -45,6 +50,7 @@ struct hf_waiter {
     enum waiter_state state;
     bool is_in_line;
     bool is_called;    /* a key grew while it was busy */
+    bool must_look;    /* its last look or attempt may be outdated */
     bool is_over;      /* the timeout has expired or the client has left: it waits for no further call */
     bool is_uncertain; /* a former leader may have taken something for it ... */
     bool is_alone;     /* ... and no other leader has reported the result */
@@ -80,6 +86,8 @@ static inline uint64_t hf_waiters_account(uint64_t realm)
 /* wait.c */
 /* There may be data for this waiter. */
 void hf_waiter_call(struct hf_waiter *w);
+/* Makes it look again, or with is_call calls it. It does so in a chore, so no waiter or line ends meanwhile. */
+void hf_waiter_rouse(struct hf_waiter *w, bool is_call);
 /* Checks whether it may still wait here, and whether it is swept. */
 void hf_waiter_review(struct hf_waiter *w);
 void hf_waiter_call_later(struct hf_waiter *w);
@@ -109,6 +117,8 @@ void hf_waiter_pass_on(struct hf_waiter *w, void (*wake)(struct hf_waiter *next)
 /* The first idle waiter before w in the line of its key number `key` (from 1), or NULL. If there is one, the present
  * data is promised to those being served, and the next element is not for w. */
 struct spot *hf_waiter_find_earlier(const struct hf_waiter *w, uint64_t key);
+/* Reports whether w is the first in one of its lines for claims. */
+bool hf_waiter_claims_first(const struct hf_waiter *w);
 
 /* wait_taken.c */
 /* The command of a local client has ended: gives back what it took, or sets req->taken, or releases its number. */
