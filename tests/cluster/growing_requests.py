@@ -247,6 +247,8 @@ script|debug: NO
 function|restore: <functions> REPLACE
 restore: <target> 0 <dump>
 restore: <target> 1 '<packed dump>' ABSTTL
+hf.mrestore: REPLACE [ <target> 0 <dump> ]
+hf.mrestore: KEEP [ <target> 1 '<packed dump>' ]
 hello: 3 AUTH {TENANT} {PASSWORD} SETNAME name
 auth: {TENANT} {PASSWORD}
 config|set: [ notify-keyspace-events KEA ]

@@ -77,6 +77,7 @@ copy: string string DB 1 REPLACE
 move getbit bitpos: string 1
 swapdb: 0 1 # string
 restore: string 0 {{dumped}} REPLACE
+hf.mrestore: REPLACE string 0 {{dumped}} fresh 0 {{dumped}}
 set setnx getset append mset msetnx: string word
 delifeq: string {{mark}}
 setex psetex: string {HOUR} word

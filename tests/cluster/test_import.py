@@ -93,6 +93,52 @@ def test_keys_of_a_backup():
         assert [name for name in os.listdir(c.dir) if name.startswith("saved")] == ["saved"]
 
 
+def calls(node, *commands):
+    """Since the last call."""
+    stats = node.info("commandstats")
+    node.call("CONFIG", "RESETSTAT")
+    return [int(stats.get("cmdstat_" + name, "calls=0,").split(",")[0][6:]) for name in commands]
+
+
+def test_keys_travel_together():
+    n = 6000
+    with Cluster(1) as c:
+        node = c.leader()
+        conn = node.conn()
+        pipeline(conn, *[("SET", f"k{i}", i, "EX", 9000 + i) if i % 3 else ("SADD", f"k{i}", i) for i in range(n)])
+        dump = os.path.join(c.dir, "dump.rdb")
+        assert tool("export", "--rdb", dump, *at(node))[0] == 0
+        expiry, unbroken = conn.call("PEXPIRETIME", "k5999"), conn.call("HF.SHARD", "CHECK")
+        conn.call("FLUSHALL")
+        assert run(node, dump)[0] == {"imported": n}
+        assert conn.call("HF.SHARD", "CHECK") == unbroken
+        together, *singly = calls(node, "hf.mrestore", "restore", "type")
+        assert 1 < together < n / 100 and singly == [0, 0], (together, singly)
+
+        def is_complete():
+            return (conn.call("DBSIZE"), conn.call("PEXPIRETIME", "k5999"), conn.call("SMEMBERS", "k3")) == (
+                n, expiry, [b"3"])
+        assert is_complete()
+        assert run(node, dump, code=1)[0] == {"conflicts": n}
+        pipeline(conn, *[("DEL", f"k{i}") for i in range(0, n, 3)])
+        assert run(node, dump, "--keep")[0] == {"imported": n / 3, "kept": n - n / 3} and is_complete()
+
+        conn.call("DEL", "k4321")
+        token = conn.call("HF.LOCK", "k4321", 600000)
+        counts, err = run(node, dump, "--existing", "replace", code=1)
+        assert counts == {"imported": n - 1, "failed": 1} and "a lock" in err.split('"k4321"')[1], err
+        assert calls(node, "restore") == [0] and conn.call("HF.UNLOCK", "k4321", token) == 1
+
+        # After a refusal of several keys, each gets its own reply.
+        conn.call("FLUSHALL")
+        conn.call("ACL", "SETUSER", "some", "on", ">secret", "+@all", "~k?", "~k??", "~k???", "~k[1-5]??[0-8]")
+        counts, err = run(node, dump, "--user", "some", "-a", "secret", code=1)
+        assert counts == {"imported": n - 500, "failed": 500} and '"k1239": NOPERM' in err, counts
+        conn.call("FLUSHALL")
+        conn.call("CONFIG", "SET", "shard-rules", "spread")
+        assert run(node, dump)[0] == {"imported": n} and is_complete()
+
+
 def records(conn, topic):
     return [conn.call("HF.FETCH", topic, partition, "FIRST", "COUNT", 10000) for partition in range(3)]
 
@@ -204,5 +250,5 @@ def test_resume_and_failover():
 
 
 if __name__ == "__main__":
-    run_tests([test_keys_of_a_backup, test_other_objects_into_a_younger_cluster, test_flushall_is_undone,
-               test_resume_and_failover])
+    run_tests([test_keys_of_a_backup, test_keys_travel_together, test_other_objects_into_a_younger_cluster,
+               test_flushall_is_undone, test_resume_and_failover])

@@ -13,6 +13,7 @@ static struct {
     uint64_t all[SET_WORDS], of_category[HF_CATEGORIES][SET_WORDS];
     struct alias {
         uint16_t id, origin; /* stands_for */
+        bool is_same_op;     /* so it must not evade a rule against its origin */
     } aliases[ACL_COMMANDS_MAX];
     uint32_t n_aliases;
 } sets;
@@ -35,9 +36,11 @@ static void derive_sets(void)
         const struct hf_command *row = hf_command_at(id);
 
         add_to(sets.all, id);
-        if (row->stands_for != NULL)
-            sets.aliases[sets.n_aliases++] =
-                (struct alias){id, hf_command_find_full(hf_slice_str(row->stands_for))->id};
+        if (row->stands_for != NULL) {
+            const struct hf_command *origin = hf_command_find_full(hf_slice_str(row->stands_for));
+
+            sets.aliases[sets.n_aliases++] = (struct alias){id, origin->id, row->op != 0 && row->op == origin->op};
+        }
         for (unsigned i = 0; i < HF_CATEGORIES; i++) {
             if (!(row->categories >> i & 1))
                 continue;
@@ -126,8 +129,8 @@ void acl_selector_compile(struct acl_selector *s)
     for (uint32_t i = 0; i < s->rules.n; i++)
         apply_rule(s, acl_slice(&s->rules.at[i]));
     for (uint32_t i = 0; i < sets.n_aliases; i++)
-        if (is_in(s->commands, sets.aliases[i].origin))
-            add_to(s->commands, sets.aliases[i].id);
+        if (is_in(s->commands, sets.aliases[i].origin) || sets.aliases[i].is_same_op)
+            set_bit(s, sets.aliases[i].id, is_in(s->commands, sets.aliases[i].origin));
     s->has_all_commands = true;
     for (unsigned i = 0; i < SET_WORDS; i++)
         s->has_all_commands = s->has_all_commands && (sets.all[i] & ~s->commands[i]) == 0;

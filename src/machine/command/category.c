@@ -5,6 +5,7 @@
  * releases. tests/golden/acl/commands.txt records the released categories. */
 #include "command/category.h"
 
+#include "command/ops.h"
 #include "command/redis.h"
 
 #include <string.h>
@@ -85,7 +86,7 @@ static uint32_t of_group(const struct hf_command *row)
 
 uint32_t command_categories(const struct hf_command *row)
 {
-    const struct hf_redis_row *redis = hf_redis_row_of(row->name);
+    const struct hf_redis_row *redis = hf_redis_row_of(row->op == HF_OP_RESTORE ? "restore" : row->name);
     uint32_t categories = 0;
 
     if (redis != NULL)

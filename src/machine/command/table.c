@@ -56,7 +56,10 @@ static void give_op(struct hf_command *row)
     if (row->op == 0)
         return;
     HF_ASSERT(row->op < HF_OP_LIMIT);
-    HF_ASSERT(table.by_op[row->op] == NULL);
+    if (table.by_op[row->op] != NULL) { /* another form of the command that it stands for */
+        HF_ASSERT(row->stands_for != NULL && row->apply == table.by_op[row->op]->apply);
+        return;
+    }
     table.by_op[row->op] = row;
     row->has_demand = hf_row_has_demand(row);
 }
@@ -340,6 +343,11 @@ static void visit_planned(unsigned database, uint16_t op, struct hf_slice payloa
         cb(data, database, key);
         if (row->planned_keys.form == HF_PLANNED_PAIRS)
             (void)hf_read_slice(&in);
+        if (op == HF_OP_RESTORE) { /* another key may follow its dump */
+            (void)hf_read_slice(&in);
+            (void)hf_read_u64(&in);
+            n++;
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-/* dump.c: DUMP and RESTORE, which use the serialization format of Redis (rdb/rdb.h).
+/* dump.c: DUMP, RESTORE and HF.MRESTORE, which use the serialization format of Redis (rdb/rdb.h).
  *
  * The payload of RESTORE is validated during planning, so a damaged one seldom enters the log. The log contains the
  * dump without its version and checksum, because an entry has its own checksum. */
@@ -18,6 +18,7 @@
 /* In the payload of RESTORE. */
 #define RESTORE_REPLACE  1u /* whatever the key holds, but for a lock */
 #define RESTORE_ABSOLUTE 2u /* the expiry is a time, not how long the key lives; 0 = it has none */
+#define RESTORE_SEVERAL  4u /* HF.MRESTORE: expiry, key and dump are repeated to the end; level 9 */
 
 #define ERR_BAD_FORMAT "ERR Bad data format"
 
@@ -120,29 +121,48 @@ static bool plan_value(struct hf_plan *plan, struct hf_slice value, bool is_valk
     return check_result(result, &content, &plan->refusal);
 }
 
-static int plan_restore(struct hf_plan *plan, const struct hf_args *args)
+/* The key, its expiry and its dump begin at this argument. */
+static int plan_one(struct hf_plan *plan, const struct hf_args *args, uint32_t at)
 {
-    struct hf_slice value;
-    uint8_t flags = 0;
+    struct hf_slice dump = args->at[at + 2], value;
     int64_t ttl;
-    int rc = plan_options(plan, args, &flags);
 
-    if (rc != 0)
-        return rc;
-    if (!hf_arg_int64(args, 2, &ttl))
+    if (!hf_arg_int64(args, at + 1, &ttl))
         return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
     if (ttl < 0)
         return hf_plan_refuse(plan, "ERR Invalid TTL value, must be >= 0");
-    if (!hf_rdb_unseal(args->at[3], &value) ||
-        (hf_rdb_is_of_valkey(args->at[3]) && !hf_plan_is_at(plan, HF_LEVEL_MOVING)))
+    if (!hf_rdb_unseal(dump, &value) || (hf_rdb_is_of_valkey(dump) && !hf_plan_is_at(plan, HF_LEVEL_MOVING)))
         return hf_plan_refuse(plan, "ERR DUMP payload version or checksum are wrong");
-    if (!plan_value(plan, value, hf_rdb_is_of_valkey(args->at[3])))
+    if (!plan_value(plan, value, hf_rdb_is_of_valkey(dump)))
         return HF_E_INVALID;
-    hf_buf_put_u8(&plan->payload, flags);
     hf_plan_put_int64(plan, ttl);
-    hf_plan_put_bytes(plan, args->at[1]);
+    hf_plan_put_bytes(plan, args->at[at]);
     hf_plan_put_bytes(plan, value);
     return 0;
+}
+
+static int plan_restore(struct hf_plan *plan, const struct hf_args *args)
+{
+    uint8_t flags = 0;
+    int rc = plan_options(plan, args, &flags);
+
+    hf_buf_put_u8(&plan->payload, flags);
+    return rc != 0 ? rc : plan_one(plan, args, 1);
+}
+
+static int plan_mrestore(struct hf_plan *plan, const struct hf_args *args)
+{
+    bool replaces = hf_arg_is(args, 1, "REPLACE");
+    int rc = 0;
+
+    if (args->n % 3 != 2)
+        return hf_plan_refuse(plan, "ERR wrong number of arguments for 'hf.mrestore' command");
+    if (!replaces && !hf_arg_is(args, 1, "KEEP"))
+        return hf_plan_refuse(plan, HF_ERR_SYNTAX);
+    hf_buf_put_u8(&plan->payload, RESTORE_SEVERAL | RESTORE_ABSOLUTE | (replaces ? RESTORE_REPLACE : 0));
+    for (uint32_t at = 2; at < args->n && rc == 0; at += 3)
+        rc = plan_one(plan, args, at);
+    return rc;
 }
 
 struct loading {
@@ -214,24 +234,24 @@ static bool measure(struct hf_apply_ctx *cx, struct hf_slice value, struct hf_rd
     return check_result(result, content, out);
 }
 
-static void apply_restore(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+/* Reads one key of the payload. Replies only with an error, and then returns false. */
+static bool restore_one(struct hf_apply_ctx *cx, uint8_t flags, struct hf_reader *in, struct hf_reply *out)
 {
-    uint8_t flags = hf_read_u8(in);
     int64_t ttl = hf_payload_int64(in);
     struct loading l = {.cx = cx, .key = hf_read_slice(in)};
     struct hf_slice value = hf_read_slice(in);
     struct hf_rdb_content content;
     struct hf_row row;
 
-    if (!hf_reader_done(in))
-        return;
+    if (flags & RESTORE_SEVERAL ? in->failed : !hf_reader_done(in))
+        return false;
     if (!(flags & RESTORE_REPLACE) && hf_store_peek(cx->store, l.key, &row)) {
         hf_reply_error(out, "BUSYKEY Target key name already exists.");
-        return;
+        return false;
     }
     if (!hf_apply_may_replace(cx, l.key, out) || !measure(cx, value, &content, out) ||
         !hf_apply_may_copy(cx, content.bytes, out))
-        return;
+        return false;
     l.kind = content.kind;
     l.expires_at_ms = restored_expiry(cx, flags, ttl);
     hf_store_del(cx->store, l.key);
@@ -244,7 +264,36 @@ static void apply_restore(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
         if (l.expires_at_ms != 0 && l.kind != HF_RDB_STRING && hf_store_peek(cx->store, l.key, &row))
             hf_store_touch(cx->store, l.key, cx->revision, l.expires_at_ms);
     }
-    hf_reply_ok(out);
+    return true;
+}
+
+/* The reply has the number and the error of each key that was not restored. */
+static void restore_several(struct hf_apply_ctx *cx, uint8_t flags, struct hf_reader *in, struct hf_reply *out)
+{
+    size_t mark = hf_reply_begin(out, HF_REPLY_ARRAY);
+    struct hf_reply error = {0};
+    bool was_refused = cx->is_refused;
+    uint32_t n_errors = 0;
+
+    for (int64_t i = 0; hf_reader_left(in) != 0 && !in->failed && hf_store_fits(cx->store, 0); i++) {
+        if (restore_one(cx, flags, in, &error))
+            continue;
+        hf_reply_int(out, i);
+        hf_reply_move(out, &error);
+        n_errors++;
+    }
+    hf_reply_end(out, mark, 2 * n_errors);
+    cx->is_refused = was_refused; /* other keys may have changed */
+}
+
+static void apply_restore(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_reply *out)
+{
+    uint8_t flags = hf_read_u8(in);
+
+    if (flags & RESTORE_SEVERAL)
+        restore_several(cx, flags, in, out);
+    else if (restore_one(cx, flags, in, out))
+        hf_reply_ok(out);
 }
 
 /* ---- DUMP ------------------------------------------------------------------------------------------------ */
@@ -438,6 +487,23 @@ const struct hf_command hf_commands_dump[] = {
                 .complexity = "O(N log N) with N the number of elements",
                 .args = "key:key ttl:integer serialized-value:string [REPLACE] [ABSTTL] [IDLETIME seconds:integer] "
                         "[FREQ frequency:integer]"},
+    },
+    {
+        .name = "hf.mrestore",
+        .stands_for = "restore",
+        .op = HF_OP_RESTORE,
+        .level = HF_LEVEL_STEPS,
+        .arity = -5,
+        .flags = HF_CMD_WRITE | HF_CMD_DENYOOM,
+        .keys = {2, -1, 3},
+        .plan = plan_mrestore,
+        .apply = apply_restore,
+        .doc = {.group = HF_GROUP_GENERIC,
+                .summary = "Runs RESTORE with ABSTTL for each key, and returns the 0-based number and the error of "
+                           "those that fail. It needs the permission for RESTORE, and HF.SHARD CHECK ignores it.",
+                .since = "0.7.0",
+                .complexity = "O(N log N) with N the number of elements",
+                .args = "(KEEP | REPLACE) (key:key unix-time-milliseconds:integer serialized-value:string)..."},
     },
     {.name = NULL},
 };

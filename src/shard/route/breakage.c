@@ -1,6 +1,7 @@
 /* breakage.c: with one shard, records the commands that would fail with several, for the check before the first split.
  * command/confine.c does the same inside scripts and triggers. */
 #include "map/breakage.h"
+#include "command/ops.h"
 #include "route/internal.h"
 
 /* Following a Redis server prevents a split only while it lasts. */
@@ -52,7 +53,8 @@ void breakage_check(struct hf_router *r, const struct hf_dispatch_req *req, int3
         breakage_record(r, req, HF_BREAKS_ALWAYS);
         return;
     }
-    if (!topics_may_cross(r, req) || (slot >= 0 && req->command->slot != NULL))
+    /* An import sends its keys singly if HF.MRESTORE is refused. */
+    if (!topics_may_cross(r, req) || (slot >= 0 && req->command->slot != NULL) || req->command->op == HF_OP_RESTORE)
         return;
     if (other == HF_UNTAGGED_SPREAD || !has_only_untagged_keys(req->command, &req->args))
         other_slot = hf_command_slot(req->command, &req->args, other);

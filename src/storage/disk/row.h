@@ -213,8 +213,9 @@ struct row_vec {
     uint32_t n, cap;
 };
 
-/* Prefetches for a loop that has reached row i, because the rows are scattered in memory. */
-static inline void row_vec_prefetch(const struct row_vec *v, uint32_t i)
+/* Prefetches for a loop that has reached row i, because the rows are scattered in memory. Unless it is inlined
+ * first, GCC finds that the function has no effect, and removes the calls. */
+static inline __attribute__((always_inline)) void row_vec_prefetch(const struct row_vec *v, uint32_t i)
 {
     const uint32_t ahead = 12;
 

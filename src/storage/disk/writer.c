@@ -22,11 +22,12 @@
 #define CUT_BYTES            (4u << 20)
 #define KEPT_BYTES_A_KEY     256u /* inserting this many bytes costs about as much as deleting a key */
 #define KEPT_BYTES_MAX       (64u << 20)
-#define RESTART_WAIT_MS      100
-#define FREED_FOR_ONE_MADE   2u      /* tree nodes that a commit frees for each one that it creates ... */
-#define FREED_MIN            20000u  /* ... plus this many, so that freeing keeps up with any load (R36) */
-#define FREED_ALONE          100000u /* tree nodes freed by a commit without rows */
-#define FREED_ALWAYS         256u    /* the least of these two on a full disk */
+#define DETACHED_ROWS 32768u /* sorting the changes of the indexes then pays for a reload of the schema */
+#define RESTART_WAIT_MS    100
+#define FREED_FOR_ONE_MADE 2u      /* tree nodes that a commit frees for each one that it creates ... */
+#define FREED_MIN          20000u  /* ... plus this many, so that freeing keeps up with any load (R36) */
+#define FREED_ALONE        100000u /* tree nodes freed by a commit without rows */
+#define FREED_ALWAYS       256u    /* the least of these two on a full disk */
 
 static void run(struct hf_writer *w, enum stmt which)
 {
@@ -90,7 +91,7 @@ static void begin(struct hf_writer *w)
     sort_refs(w->gen.rows.at, w->gen.rows.n);
     writer_begin_pages(w);
     run(w, STMT_BEGIN);
-    if (w->runs.n_runs != 0 || w->gen.runs.limits.entries_max != 0)
+    if (w->runs.n_runs != 0 || w->gen.runs.limits.entries_max != 0 || w->gen.rows.n >= DETACHED_ROWS)
         writer_detach_indexes(w);
     if (w->gen.is_cleared) {
         clear_keys(w);

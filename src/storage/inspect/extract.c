@@ -12,7 +12,7 @@
 #include <stdio.h>
 
 #define MEMORY_BYTES     (32u << 20)
-#define GENERATION_BYTES (MEMORY_BYTES / 2)
+#define GENERATION_BYTES (MEMORY_BYTES / 4 * 3) /* each changes nearly all pages of the file */
 #define SMALL_PART_SHARE 16u /* a part within this fraction of the free space is written even below the minimum */
 
 static int take_error(struct hf_extraction *x, const struct hf_store *s)
@@ -100,6 +100,7 @@ static int write_file(struct hf_extraction *x, const char *path, const struct hf
     const struct hf_store_config config = {.path = path, .vfs = vfs, .memory_max = MEMORY_BYTES};
     int err = hf_store_open(&config, NULL, &x->to, x->why, x->why_size);
 
+    store_read_once(x->from);
     if (err == 0)
         err = fill(x, part);
     if (err != 0) {

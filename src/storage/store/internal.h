@@ -266,6 +266,7 @@ struct hf_store {
     struct hf_pauses *pauses;           /* of the running read; NULL = none */
     struct hf_list paused;              /* the notes of paused reads, which are notified of changes */
     struct row *loaded;                 /* a clean row too large to cache; valid until the next read or hf_store_rest */
+    bool is_read_once;                  /* then all strings are treated like that */
     struct hf_buf scratch;
     unsigned group_bits; /* STORE_GROUP_BITS; tests use fewer to provoke collisions */
 
@@ -319,7 +320,7 @@ struct hf_store {
 #define NODE_BYTES_MIN   400u
 #define STEP_NAMES_BYTES (1u << 20)   /* of the keys that a step lists or deletes; exceeded by the last one */
 #define REDO_ROWS_MIN    (128u << 10) /* fewer rows are replayed in under a second */
-#define FILTER_ROWS_MIN  (128u << 10) /* fewer rows fit into SQLite's page cache */
+#define FILTER_ROWS_MIN  4096u        /* a smaller filter would soon be full */
 
 static inline struct row_cache *store_cache_at(struct hf_store *s, unsigned place)
 {

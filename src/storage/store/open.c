@@ -256,6 +256,11 @@ int store_open_closed(const struct refusal *r, struct hf_store **out)
     return err;
 }
 
+void store_read_once(struct hf_store *s)
+{
+    s->is_read_once = true;
+}
+
 int hf_store_open(const struct hf_store_config *config, struct hf_stats *stats, struct hf_store **out, char *why,
                   size_t why_size)
 {

@@ -322,7 +322,7 @@ static struct row *fetch(struct hf_store *s, uint64_t hash, struct hf_slice key)
         note_absent(s, hash, key);
         return NULL;
     }
-    if (r->size > STORE_CLEAN_ROW_MAX && !type_has_items(row_type(r))) {
+    if ((r->size > STORE_CLEAN_ROW_MAX || s->is_read_once) && !type_has_items(row_type(r))) {
         row_free(s->loaded);
         s->loaded = r;
     } else {

@@ -16,5 +16,7 @@ int store_verify_closed(const struct refusal *r, const char *vfs);
 /* open.c: opens a store for reading only, on a connection to a file that does not change. The store takes over r->db,
  * even after an error, and is closed with hf_store_abandon. */
 int store_open_closed(const struct refusal *r, struct hf_store **out);
+/* For a store that is not changed, and whose keys are each read once: strings then bypass the cache. */
+void store_read_once(struct hf_store *s);
 
 #endif

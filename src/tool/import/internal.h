@@ -103,10 +103,14 @@ struct import {
     bool is_repeated;               /* the command of the current reply may have been executed before */
 
     /* keys.c and large.c */
-    struct hf_buf keys; /* of the pending commands */
-    uint64_t accepted;  /* the last database that the cluster has, */
-    uint64_t refused;   /* and the last that it lacks; UINT64_MAX = none */
-    uint64_t word_max;  /* the longest argument that the server accepts; 0 = not queried yet */
+    struct hf_buf keys; /* that wait for import_flush_keys, */
+    size_t n_keys;      /* and their number */
+    bool sends_singly;  /* the cluster has refused HF.MRESTORE */
+    uint64_t measured;  /* 1 + the database to which is_empty refers; 0 = none */
+    bool is_empty;
+    uint64_t accepted; /* the last database that the cluster has, */
+    uint64_t refused;  /* and the last that it lacks; UINT64_MAX = none */
+    uint64_t word_max; /* the longest argument that the server accepts; 0 = not queried yet */
 
     /* topic.c and topic_check.c */
 
@@ -253,6 +257,7 @@ bool import_library(struct import *im, struct hf_reader *in);
 redisReply *import_decode(struct hf_slice flat);
 /* Runs a read command on the state. The caller frees the reply. */
 redisReply *import_read(struct hf_store *store, struct hf_slice *words, size_t n);
+void import_read_flat(struct hf_store *store, struct hf_slice *words, size_t n, struct hf_reply *out);
 /* Reports what the state has that is never imported, or was not requested. Returns false if no option asks for that. */
 bool import_check_omissions(const struct import *im, const struct import_source *s);
 

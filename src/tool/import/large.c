@@ -3,6 +3,7 @@
  * uses a new name, so late commands of an earlier attempt are harmless. See internal.h. */
 #include "import/internal.h"
 
+#include "base/assert.h"
 #include "base/util.h"
 #include "dump/dump.h"
 #include "map/slots.h"
@@ -16,6 +17,7 @@
 #define NAME_LIVES_MS  "3600000"    /* after the last command on it */
 #define WORD_BYTES_MAX (64u << 20)  /* unless the server reports another limit */
 #define ATTEMPTS_MAX   100u
+#define NAME_BITS      48u /* in 16 octal digits */
 
 static const struct {
     const char *add, *measure;
@@ -98,11 +100,12 @@ static bool put_string(struct large *l, struct hf_slice value)
     return true;
 }
 
+/* The hexadecimal form is exact, and costs both sides much less than 17 decimal digits. */
 static void put_scored(struct large *l, const struct hf_rdb_item *item)
 {
     char score[40];
 
-    snprintf(score, sizeof score, "%.17g", item->score);
+    snprintf(score, sizeof score, "%a", item->score);
     put_word(l, W(score));
     put_word(l, item->name);
 }
@@ -152,22 +155,38 @@ static bool ask_word_max(struct import *im)
     return true;
 }
 
-/* With several shards, RENAME requires both names to have the same slot, wherever the untagged keys are. */
+static void flip(char *digits, unsigned bit)
+{
+    digits[bit / 3] = (char)(digits[bit / 3] ^ 1 << bit % 3);
+}
+
+/* With several shards, RENAME requires both names to have the same slot, wherever the untagged keys are. The slot is a
+ * CRC, so flipping a bit of the name always flips the same bits of it. The search visits their combinations in the
+ * order of a Gray code. */
 static void choose_name(struct large *l, struct hf_slice key)
 {
-    uint32_t slot = hf_hash_slot(key);
     bool is_tagged = hf_has_hash_tag(key);
-    uint8_t id[8];
-    char hex[2 * sizeof id + 1];
+    char *digits = l->temporary + strlen(IMPORT_OWN_PREFIX) + is_tagged;
+    uint32_t flips[NAME_BITS], slot, wanted = hf_hash_slot(key);
+    uint64_t id;
 
-    if (getrandom(id, sizeof id, 0) != (ssize_t)sizeof id)
-        hf_store_u64(id, hf_tool_now_ms());
-    do {
-        hf_store_u64(id, hf_load_u64(id) + 1);
-        hf_format_hex(hex, id, sizeof id);
-        snprintf(l->temporary, sizeof l->temporary, is_tagged ? IMPORT_OWN_PREFIX "{%s}" : IMPORT_OWN_PREFIX "%s", hex);
-        l->name = W(l->temporary);
-    } while (hf_hash_slot(l->name) != slot);
+    if (getrandom(&id, sizeof id, 0) != (ssize_t)sizeof id)
+        id = hf_tool_now_ms();
+    snprintf(l->temporary, sizeof l->temporary,
+             is_tagged ? IMPORT_OWN_PREFIX "{%016" PRIo64 "}" : IMPORT_OWN_PREFIX "%016" PRIo64,
+             id % (UINT64_C(1) << NAME_BITS));
+    l->name = W(l->temporary);
+    slot = hf_hash_slot(l->name);
+    for (unsigned bit = 0; bit < NAME_BITS; bit++) {
+        flip(digits, bit);
+        flips[bit] = hf_hash_slot(l->name) ^ slot;
+        flip(digits, bit);
+    }
+    for (uint64_t i = 1; slot != wanted; i++) {
+        flip(digits, (unsigned)__builtin_ctzll(i));
+        slot ^= flips[__builtin_ctzll(i)];
+    }
+    HF_ASSERT(hf_hash_slot(l->name) == wanted);
 }
 
 static bool build(struct large *l, const struct import_key *key)

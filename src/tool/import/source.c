@@ -23,6 +23,7 @@
 
 #define FOLDERS_MAX        100u        /* concurrent imports of one backup */
 #define SHARD_MEMORY_BYTES (16u << 20) /* of each store but the first */
+#define COPY_LEVEL         (-1)        /* of compression, for a file that is unpacked at once */
 
 /* ---- slots ----------------------------------------------------------------------------------------------- */
 
@@ -205,7 +206,8 @@ bool import_open_backup(struct import_source *s, const char *path, const char *t
 int import_open_current(struct import_source *s, struct hf_tool *tool, const char *tenant, const char *tmp,
                         const struct import_plan *plan)
 {
-    struct hf_backup_target target = {.level = 1, .replace = true, .is_quiet = plan->is_quiet, .is_raw_allowed = true};
+    struct hf_backup_target target = {
+        .level = COPY_LEVEL, .replace = true, .is_quiet = plan->is_quiet, .is_raw_allowed = true};
     struct hf_backup_info info;
     uint64_t file_bytes;
     char *path;

@@ -10,6 +10,7 @@
 #include "dump/dump.h"
 #include "resp/resp.h"
 #include "store/items.h"
+#include "store/long.h"
 #include "store/scatter.h"
 
 #include <inttypes.h>
@@ -30,16 +31,21 @@ redisReply *import_decode(struct hf_slice flat)
     return reply;
 }
 
-redisReply *import_read(struct hf_store *store, struct hf_slice *words, size_t n)
+void import_read_flat(struct hf_store *store, struct hf_slice *words, size_t n, struct hf_reply *out)
 {
     struct hf_args args = {.at = words, .n = (uint32_t)n};
-    struct hf_read_ctx cx = {.store = store};
-    struct hf_reply flat = {0};
-    const struct hf_command *command = hf_command_resolve(&args, &flat);
-    redisReply *reply;
+    const struct hf_command *command = hf_command_resolve(&args, out);
 
     HF_ASSERT(command && command->read);
-    command->read(&cx, &args, &flat);
+    command->read(&(struct hf_read_ctx){.store = store}, &args, out);
+}
+
+redisReply *import_read(struct hf_store *store, struct hf_slice *words, size_t n)
+{
+    struct hf_reply flat = {0};
+    redisReply *reply;
+
+    import_read_flat(store, words, n, &flat);
     reply = import_decode(hf_buf_slice(&flat.buf));
     hf_reply_free(&flat);
     return reply;
@@ -106,7 +112,8 @@ static bool take_key(struct import *im, struct hf_store *store, struct hf_slice 
     int64_t now_ms = import_now_ms();
     struct hf_row row;
 
-    if (!hf_store_peek(store, name, &row))
+    /* Unlike a peek, this leaves the row in the cache for the reads that follow. */
+    if (!hf_store_find_string(store, name, &row, &(struct hf_string){0}))
         return true;
     /* Their tokens and leases belong to the past, and their owners may have been told that they are lost. */
     if (row.type == HF_TYPE_LOCK || row.lease != 0) {

@@ -134,6 +134,23 @@ static void dump_payload(struct hf_renderer *r)
     render_text(r, start, HF_RENDER_VALUE);
 }
 
+/* The head has the flags, of which 1 is REPLACE and 4 is for several keys. */
+static void restored_keys(struct hf_renderer *r)
+{
+    bool is_several = r->head[0] & 4;
+
+    render_layout(r, !is_several ? "$" : r->head[0] & 1 ? "HF.MRESTORE REPLACE" : "HF.MRESTORE KEEP");
+    do {
+        int64_t expiry = read_int(r);
+
+        render_layout(r, "k");
+        render_int(r, expiry);
+        dump_payload(r);
+    } while (is_several && has_more(r));
+    if (!is_several)
+        render_layout(r, "@0&REPLACE|ABSTTL");
+}
+
 static void bitfield_steps(struct hf_renderer *r)
 {
     static const char *const kinds[] = {"GET", "SET", "INCRBY"};
@@ -1030,7 +1047,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_INCREX] = ROW("$ k % @0&|SATURATE|ENX", 10, increx_options),
     [HF_OP_LMOVEM] = ROW("$ kk " SIDES " @2=COUNT|EXACTLY|COUNT|EXACTLY @3i @2=OBO|OBO|BULK|BULK", 11),
     [HF_OP_HREPLACE] = ROW("$ k *bb"),
-    [HF_OP_RESTORE] = ROW("$ k @1i % @0&REPLACE|ABSTTL", 9, dump_payload),
+    [HF_OP_RESTORE] = ROW("%", 1, restored_keys),
     [HF_OP_IN] = ROW("%", 0, carried),
     [HF_OP_MOVE] = ROW("$ k @0c", 1),
     [HF_OP_SWAPDB] = ROW("$ cc", .flags = HF_RENDER_ALL_KEYS),

@@ -172,6 +172,9 @@ static const struct {
     {"", "AUTH x", NULL},
     {"+himport ~a", "HF.HREPLACE a f v", NULL}, /* what HIMPORT SET becomes */
     {"+hset ~a", "HF.HREPLACE a f v", "command hf.hreplace"},
+    {"+restore ~a*", "HF.MRESTORE KEEP a 0 v ab 0 v", NULL},
+    {"+restore ~a*", "HF.MRESTORE KEEP a 0 v b 0 v", "key b"},
+    {"+@all -restore ~*", "HF.MRESTORE KEEP a 0 v", "command hf.mrestore"},
     {"+@all &a*", "PUBLISH abc x", NULL},
     {"+@all &a*", "PUBLISH b x", "channel b"},
     {"+@all &a*", "SUBSCRIBE ab b", "channel b"},

@@ -135,9 +135,11 @@ START_TEST(test_rows_are_complete_and_consistent)
         check_doc(row);
         for (uint16_t other = 0; other < id; other++) {
             ck_assert_str_ne(row->name, hf_command_at(other)->name);
-            ck_assert_msg(row->op == 0 || row->op != hf_command_at(other)->op, "%s", row->name);
+            ck_assert_msg(row->op == 0 || row->op != hf_command_at(other)->op ||
+                              (row->stands_for && strcmp(row->stands_for, hf_command_at(other)->name) == 0),
+                          "%s", row->name);
         }
-        if (row->op != 0)
+        if (row->op != 0 && strcmp(row->name, "hf.mrestore") != 0) /* which has the op of RESTORE */
             ck_assert_ptr_eq(hf_command_by_op(row->op), row);
     }
 }
