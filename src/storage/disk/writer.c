@@ -22,12 +22,12 @@
 #define CUT_BYTES            (4u << 20)
 #define KEPT_BYTES_A_KEY     256u /* inserting this many bytes costs about as much as deleting a key */
 #define KEPT_BYTES_MAX       (64u << 20)
-#define DETACHED_ROWS 32768u /* sorting the changes of the indexes then pays for a reload of the schema */
-#define RESTART_WAIT_MS    100
-#define FREED_FOR_ONE_MADE 2u      /* tree nodes that a commit frees for each one that it creates ... */
-#define FREED_MIN          20000u  /* ... plus this many, so that freeing keeps up with any load (R36) */
-#define FREED_ALONE        100000u /* tree nodes freed by a commit without rows */
-#define FREED_ALWAYS       256u    /* the least of these two on a full disk */
+#define DETACHED_ROWS        32768u /* sorting the changes of the indexes then pays for a reload of the schema */
+#define RESTART_WAIT_MS      100
+#define FREED_FOR_ONE_MADE   2u      /* tree nodes that a commit frees for each one that it creates ... */
+#define FREED_MIN            20000u  /* ... plus this many, so that freeing keeps up with any load (R36) */
+#define FREED_ALONE          100000u /* tree nodes freed by a commit without rows */
+#define FREED_ALWAYS         256u    /* the least of these two on a full disk */
 
 static void run(struct hf_writer *w, enum stmt which)
 {

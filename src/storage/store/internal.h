@@ -218,7 +218,7 @@ struct brief {
 /* See hf_store_remember. */
 #define MEMOS_MAX 2048u
 struct memo {
-    uint64_t hash, version; /* of the row */
+    uint64_t realm, hash, version; /* of the row; a tenant from another shard can have any versions */
     int64_t number;
 };
 

@@ -188,15 +188,18 @@ static size_t place_of_memo(const struct row *r)
 
 void hf_store_remember(struct hf_store *s, const struct hf_string *string, int64_t number)
 {
+    const struct row *r = string->row;
+
     if (!s->in_entry)
-        s->memos[place_of_memo(string->row)] = (struct memo){string->row->hash, row_version(string->row), number};
+        s->memos[place_of_memo(r)] = (struct memo){hf_store_entered(s), r->hash, row_version(r), number};
 }
 
 bool hf_store_recall(const struct hf_store *s, const struct hf_string *string, int64_t *number)
 {
-    const struct memo *m = &s->memos[place_of_memo(string->row)];
+    const struct row *r = string->row;
+    const struct memo *m = &s->memos[place_of_memo(r)];
 
-    if (s->in_entry || m->hash != string->row->hash || m->version != row_version(string->row))
+    if (s->in_entry || m->realm != hf_store_entered(s) || m->hash != r->hash || m->version != row_version(r))
         return false;
     *number = m->number;
     return true;
