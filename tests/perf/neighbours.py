@@ -28,7 +28,7 @@ LOADS = {
                 BENCH + "-c 50 EVAL 'for i = 1, 200000 do end return redis.call(\"INCR\", KEYS[1])' 1 n"),
     "records": ("a Kafka producer", f"yes {'r' * 1000} | kcat -P -b {{brokers}} -t bulk"),
     "reads": ("pipelined read-only scripts", BENCH + "-c 50 -P 16 EVAL_RO 'for i = 1, 10000 do end' 0")}
-LATENCY_FACTOR, SHARED_PERCENT, ALONE_PERCENT = 10, 80, 97
+LATENCY_FACTOR, SHARED_PERCENT, ALONE_PERCENT = 6, 80, 97
 
 
 class Figures(NamedTuple):

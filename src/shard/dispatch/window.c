@@ -7,11 +7,11 @@
 #define BYTES_FIRST (UINT64_C(4) << 20)
 #define BYTES_MAX   (UINT64_C(64) << 20)
 /* The goal exceeds the base by at least this time. */
-#define SLACK_NS (4 * MS_NS)
+#define SLACK_NS MS_NS
 /* It is longer by this time while no other user would notice. */
 #define ALONE_NS (100 * MS_NS)
 /* Work may exceed the goal by this time, because busy processors delay the commits that supply the state thread. */
-#define BUSY_NS (3 * MS_NS)
+#define BUSY_NS MS_NS
 /* The state thread is idle during the commit of a command that is alone in the log. That is acceptable if the command
  * takes so many times the base. */
 #define SHARED_BASES 12u
@@ -25,7 +25,7 @@
 
 void hf_window_set_shared(struct window *w, bool is_shared)
 {
-    uint64_t queue_ns = 2 * w->base_ns; /* under load, an entry also waits for the sync that is in progress */
+    uint64_t queue_ns = 3 * w->base_ns / 2; /* under load, an entry also waits for the sync that is in progress */
 
     w->is_shared = is_shared;
     w->goal_ns = w->base_ns + (queue_ns > SLACK_NS ? queue_ns : SLACK_NS) + (is_shared ? 0 : ALONE_NS);

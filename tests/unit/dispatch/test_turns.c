@@ -608,7 +608,8 @@ START_TEST(test_a_quiet_user_waits_for_two_budgets_at_most)
 }
 END_TEST
 
-/* The slow user has one connection, or a new one for each call. Each call takes as long as 40 of the other's writes. */
+/* The slow user has one connection, or a new one for each call. Each call takes as long as 28 of the other's writes,
+ * which exceed the window and are thus committed singly. */
 START_TEST(test_a_spent_budget_counts_in_the_turn_of_its_user)
 {
     struct client *slow;
@@ -627,7 +628,7 @@ START_TEST(test_a_spent_budget_counts_in_the_turn_of_its_user)
         }
     }
     ck_assert_uint_ge(n_slow, 5);
-    ck_assert_uint_ge(n, 25 * n_slow);
+    ck_assert_uint_ge(n, 20 * n_slow);
     end_model();
 }
 END_TEST
