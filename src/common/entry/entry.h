@@ -128,6 +128,7 @@ enum hf_level {
     HF_LEVEL_STEPS = 9,         /* flushes, expiry and the leader's duties delete a bounded amount in each entry */
     HF_LEVEL_INLINE_READS = 9,  /* a follower can run a forwarded read in its copy of an entry */
     HF_LEVEL_PENDING = 9,       /* indexes of pending stream entries; consumer groups need fewer lookups */
+    HF_LEVEL_MRESTORE = 9,      /* one RESTORE of the log can have several keys */
     HF_LEVEL_FLOOR = 8,         /* that of the previous release; lower levels are only replayed */
     HF_LEVEL_MAX = 9            /* what this release supports */
 };

@@ -492,7 +492,7 @@ const struct hf_command hf_commands_dump[] = {
         .name = "hf.mrestore",
         .stands_for = "restore",
         .op = HF_OP_RESTORE,
-        .level = HF_LEVEL_STEPS,
+        .level = HF_LEVEL_MRESTORE,
         .arity = -5,
         .flags = HF_CMD_WRITE | HF_CMD_DENYOOM,
         .keys = {2, -1, 3},
@@ -500,7 +500,7 @@ const struct hf_command hf_commands_dump[] = {
         .apply = apply_restore,
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Runs RESTORE with ABSTTL for each key, and returns the 0-based number and the error of "
-                           "those that fail. It needs the permission for RESTORE, and HF.SHARD CHECK ignores it.",
+                           "those that fail. It needs the permission for RESTORE.",
                 .since = "0.7.0",
                 .complexity = "O(N log N) with N the number of elements",
                 .args = "(KEEP | REPLACE) (key:key unix-time-milliseconds:integer serialized-value:string)..."},
