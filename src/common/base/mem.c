@@ -236,7 +236,8 @@ char *hf_asprintf(const char *fmt, ...)
 
 void hf_free(void *ptr)
 {
-    if (ptr != NULL)
-        (void)leave(ptr);
+    if (ptr == NULL)
+        return;
+    (void)leave(ptr);
     free(ptr);
 }

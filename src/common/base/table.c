@@ -40,6 +40,8 @@ static void push(struct hf_table *t, struct hf_table_link *link)
     *head = link;
 }
 
+#define FIRST_BUCKETS 4u /* that the first allocation has room for; many tables stay so small */
+
 static void add_bucket(struct hf_table *t)
 {
     size_t added = t->n_buckets++;
@@ -47,7 +49,9 @@ static void add_bucket(struct hf_table *t)
 
     if (added == t->cap) {
         t->cap = t->cap ? t->cap * 2 : 1;
-        t->buckets = hf_realloc(t->buckets, t->cap * sizeof(struct hf_table_link *));
+        if (t->cap == 1 || t->cap > FIRST_BUCKETS)
+            t->buckets =
+                hf_realloc(t->buckets, (t->cap == 1 ? FIRST_BUCKETS : t->cap) * sizeof(struct hf_table_link *));
     }
     t->buckets[added] = NULL;
     link = t->buckets[added - t->cap / 2];

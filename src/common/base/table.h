@@ -27,7 +27,7 @@ struct hf_table_link {
 struct hf_table {
     struct hf_table_link **buckets;
     size_t n_buckets; /* in use */
-    size_t cap;       /* buckets allocated: 0 or a power of two */
+    size_t cap;       /* at most the buckets allocated: 0 or a power of two */
     size_t n;         /* items */
 };
 

@@ -19,7 +19,7 @@
 #include "command/tenant_ops.h"
 #include "value/read.h"
 
-/* A reply in a buffer of at most this size is copied if it can join the previous one, and the buffer is reused. */
+/* A reply in a buffer of at most this size is copied, and the buffer is reused. */
 #define SPARE_BYTES_MAX 512u
 /* With so many connections to write, messages do not accumulate until it is the turn of theirs. */
 #define CROWD 256u
@@ -120,8 +120,8 @@ static bool put_part(struct hf_net_conn *c, struct hf_net_request *request, size
     if (request->share != NULL)
         return hf_net_share_put(request->share, request->protocol, bytes_max);
     if (request->reply_at == 0) {
-        if (!request->wants_index && request->req.reply.buf.cap <= SPARE_BYTES_MAX &&
-            hf_net_block_join(c->out, hf_buf_slice(&request->req.reply.buf), request->protocol)) {
+        if (!request->wants_index && request->req.reply.buf.cap <= SPARE_BYTES_MAX) {
+            hf_net_block_put_short(&c->out, hf_buf_slice(&request->req.reply.buf), request->protocol);
             request->req.reply.buf.len = 0;
             hf_buf_take_spare(&request->spare, &request->req.reply.buf);
             return true;
@@ -533,11 +533,8 @@ void hf_net_request_push(struct hf_net_conn *c, struct hf_slice flat)
     if (c->head != NULL || c->session != NULL || flat.len >= HF_NET_SHARED_BYTES_MIN ||
         hf_net_conn_unread(c) + flat.len > HF_NET_PART_BYTES) {
         insert_push(c, flat);
-    } else if (flat.len > SPARE_BYTES_MAX || !hf_net_block_join(c->out, flat, c->client.protocol)) {
-        struct hf_net_output record = {.kind = HF_NET_OUTPUT_REPLY, .protocol = c->client.protocol, .until = flat.len};
-
-        hf_buf_put(&record.bytes, flat.ptr, flat.len);
-        hf_net_block_put(&c->out, &record, flat.len);
+    } else {
+        hf_net_block_put_short(&c->out, flat, c->client.protocol);
     }
     if (hf_net_conn_unsent(c) > HF_NET_UNCOUNTED_BYTES && (c->net->n_dirty > CROWD || c->net->postponed.users.n != 0))
         hf_net_conn_write(c);

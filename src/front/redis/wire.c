@@ -20,12 +20,11 @@
 #define AHEAD_BYTES (256u << 10)
 /* The input buffer of a longer command is handed over instead of being copied, unless more input than that follows. */
 #define COPIED_BYTES_MAX (16u << 10)
-#define FIRST_OUTPUTS    4u
 /* A longer command needs a reservation, which includes some room for the options after a value. */
 #define UNRESERVED_BYTES_MAX (256u << 10)
 #define OPTIONS_BYTES        4096u
-/* Of replies that share a record. malloc has a cache for blocks up to this size. */
-#define JOINED_BYTES_MAX 1024u
+/* The block of a single command usually has room for its reply. */
+#define REPLY_BYTES 256u
 /* For HF_NET_OUTPUT_STORE. The send buffer of a client on Linux has up to 4 MiB. */
 #define STORED_BYTES_MAX (6u << 20)
 
@@ -61,13 +60,18 @@ static struct hf_net_block *new_block(size_t cap, bool is_output)
     return b;
 }
 
+static size_t aligned(size_t size)
+{
+    return (size + 7) & ~(size_t)7;
+}
+
 static struct hf_net_output *next_output(struct hf_net_block *b)
 {
     struct hf_net_output *record = (void *)(b->records + b->at);
 
     if (b->at == b->len)
         return NULL;
-    b->at += sizeof *record;
+    b->at += sizeof *record + (record->kind == HF_NET_OUTPUT_SHORT ? aligned(record->until) : 0);
     return record;
 }
 
@@ -111,38 +115,46 @@ void hf_net_block_reuse(struct hf_net_block *b)
     b->is_output = true;
 }
 
-void hf_net_block_put(struct hf_net_block **b, const struct hf_net_output *record, size_t bytes)
+/* Gives the records of *b this length. */
+static inline struct hf_net_block *extend(struct hf_net_block **b, size_t len)
 {
-    struct hf_net_block *to = *b != NULL ? *b : new_block(FIRST_OUTPUTS * sizeof *record, true);
-
-    if (to->cap - to->len < sizeof *record) {
-        to->cap = 2 * to->cap + sizeof *record;
-        to = hf_realloc(to, sizeof *to + to->cap);
+    if (len > (*b)->cap) {
+        (*b)->cap += len;
+        *b = hf_realloc(*b, sizeof **b + (*b)->cap);
     }
-    memcpy(to->records + to->len, record, sizeof *record);
-    to->len += sizeof *record;
-    to->message.bytes += bytes;
-    *b = to;
+    (*b)->len = len;
+    return *b;
 }
 
-bool hf_net_block_join(struct hf_net_block *b, struct hf_slice reply, int protocol)
+void hf_net_block_put(struct hf_net_block **b, const struct hf_net_output *record, size_t bytes)
 {
-    struct hf_net_output *last = b != NULL && b->len != 0 ? (void *)(b->records + b->len - sizeof *last) : NULL;
+    struct hf_net_block *to;
 
-    if (last == NULL || last->kind != HF_NET_OUTPUT_REPLY || last->protocol != protocol ||
-        last->until != last->bytes.len || last->until + reply.len > JOINED_BYTES_MAX)
-        return false;
-    if (last->until + reply.len > last->bytes.cap) {
-        struct hf_buf first = last->bytes;
+    if (*b == NULL)
+        *b = new_block(REPLY_BYTES, true);
+    to = extend(b, (*b)->len + sizeof *record);
+    memcpy(to->records + to->len - sizeof *record, record, sizeof *record);
+    to->message.bytes += bytes;
+    to->short_at = record->kind == HF_NET_OUTPUT_SHORT ? to->len : 0;
+}
 
-        last->bytes.data = memcpy(hf_malloc(JOINED_BYTES_MAX), first.data, first.len);
-        last->bytes.cap = JOINED_BYTES_MAX;
-        hf_buf_free(&first);
-    }
-    hf_buf_put(&last->bytes, reply.ptr, reply.len);
-    last->until += reply.len;
-    b->message.bytes += reply.len;
-    return true;
+static struct hf_net_output *last_short(struct hf_net_block *b)
+{
+    return (void *)(b->records + b->short_at - sizeof(struct hf_net_output));
+}
+
+void hf_net_block_put_short(struct hf_net_block **b, struct hf_slice reply, int protocol)
+{
+    struct hf_net_block *to;
+    size_t at;
+
+    if (*b == NULL || (*b)->short_at == 0 || last_short(*b)->protocol != protocol)
+        hf_net_block_put(b, &(struct hf_net_output){.kind = HF_NET_OUTPUT_SHORT, .protocol = protocol}, 0);
+    at = (*b)->short_at + last_short(*b)->until;
+    to = extend(b, aligned(at + reply.len));
+    memcpy(to->records + at, reply.ptr, reply.len);
+    last_short(to)->until += reply.len;
+    to->message.bytes += reply.len;
 }
 
 /* ---- input --------------------------------------------------------------------------------------- */
@@ -168,7 +180,7 @@ static void *reserve(struct wire *w, size_t size, size_t left)
     if (w->block != NULL && w->block->cap - w->block->len < size)
         emit_block(w, 0);
     if (w->block == NULL)
-        w->block = new_block(size + (left < BLOCK_BYTES / 3 ? 3 * left : BLOCK_BYTES), false);
+        w->block = new_block(size + hf_min_u64(REPLY_BYTES + 3 * left, BLOCK_BYTES), false);
     w->block->len += size;
     w->ahead_bytes += size;
     return w->block->records + w->block->len - size;
@@ -185,7 +197,7 @@ static struct hf_net_input *add_input(struct wire *w, enum hf_net_input_kind kin
 
     for (uint32_t i = 0; is_copied && i < args->n; i++)
         size += args->at[i].len;
-    size = (size + 7) & ~(size_t)7;
+    size = aligned(size);
     record = reserve(w, size, left);
     *record = (struct hf_net_input){.size = size, .kind = kind, .n_words = args->n};
     bytes = (uint8_t *)(record->words + args->n);
@@ -429,6 +441,10 @@ static void encode_record(struct wire *w, struct hf_net_output *record, struct h
         w->reply = record->bytes;
         w->place = (struct hf_resp_place){0};
         encode_part(w, record, out);
+        break;
+    case HF_NET_OUTPUT_SHORT:
+        for (struct hf_resp_place place = {0}; place.at < record->until;)
+            (void)hf_resp_encode_part(out, hf_slice(record + 1, record->until), record->protocol, &place, SIZE_MAX);
         break;
     case HF_NET_OUTPUT_PART:
         encode_part(w, record, out);

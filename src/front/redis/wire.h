@@ -30,7 +30,8 @@ struct hf_net_input {
 };
 
 enum hf_net_output_kind {
-    HF_NET_OUTPUT_REPLY,    /* one or more flat replies, or the first part of one */
+    HF_NET_OUTPUT_SHORT,    /* one or more flat replies, which follow the record in the block */
+    HF_NET_OUTPUT_REPLY,    /* a flat reply, or its first part */
     HF_NET_OUTPUT_PART,     /* the next part of that reply */
     HF_NET_OUTPUT_RAW,      /* bytes that are sent unchanged */
     HF_NET_OUTPUT_LIMITS,   /* the limits have changed */
@@ -62,7 +63,8 @@ struct hf_net_block {
     struct hf_message message;
     size_t at, len, cap; /* of the records; those before `at` are consumed */
     bool is_output;
-    size_t load; /* its part of hf_net_wire_load */
+    size_t load;     /* its part of hf_net_wire_load */
+    size_t short_at; /* the offset of the replies of the last record; 0 unless that is HF_NET_OUTPUT_SHORT */
     /* input only */
     bool is_paused;               /* the codec waits for HF_NET_OUTPUT_CONTINUE after these records */
     bool is_skipping, skips_line; /* the state of the parser after these records */
@@ -88,8 +90,7 @@ size_t hf_net_wire_load(void);
 void hf_net_block_reuse(struct hf_net_block *b);
 /* Appends a record to *b, which may be NULL and may move. `bytes` is an estimate of its output. */
 void hf_net_block_put(struct hf_net_block **b, const struct hf_net_output *record, size_t bytes);
-/* Copies a flat reply to the end of the last record, if that has only whole, short replies for the same protocol.
- * Returns false otherwise. `b` may be NULL. */
-bool hf_net_block_join(struct hf_net_block *b, struct hf_slice reply, int protocol);
+/* The same for a flat reply that is copied, which is cheaper than a buffer of its own if it is short. */
+void hf_net_block_put_short(struct hf_net_block **b, struct hf_slice reply, int protocol);
 
 #endif

@@ -544,6 +544,7 @@ static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_fate fate, st
             hf_dispatch_landed(req);
             hf_dispatch_misroute(req);
         } else if (hf_reply_is_valid(reply)) {
+            hf_buf_take_spare(&req->reply.buf, req->spare);
             hf_proxy_take_reply(call, reply, &req->reply.buf);
             req->outcome = call->outcome;
             req->index = d->foreign ? 0 : call->index;
