@@ -179,7 +179,7 @@ class Lockstep(contextlib.ExitStack):
         self.build_shim()
         for number in (1, 2, 3):
             tool = callgrind(number) if self.is_counted and number <= len(ROLES) else []
-            self.add(Server([*tool, self.program], number, self.folder))
+            self.add(Server([*tool, self.program], number, self.folder, options=("--scrub-period", "0")))
         self.finish_period(5_000_000)  # for the election, the feature level and the first rewrite
         with contextlib.closing(self.redis()) as client:
             if b"role:master" not in client.call("INFO", "replication"):
