@@ -31,10 +31,9 @@ const queues = {
   close: (c) => c.destroy(),
   createGroup: (c, key, group) => c.xGroupCreate(key, group, '$', { MKSTREAM: true }),
   add: (c, key, value) => c.xAdd(key, '*', { value }),
-  // With RESP3 the library hands this reply on as it came.
   read: async (c, key, group, name, from) => {
     const got = await c.xReadGroup(group, name, { key, id: from }, { COUNT: 10, BLOCK: 100 });
-    return got ? got[key].map(([id, fields]) => [id, fields[1]]) : [];
+    return got ? entriesOf(got[0].messages) : [];
   },
   acknowledge: (c, key, group, id) => c.xAck(key, group, id),
   claim: async (c, key, group, name) => entriesOf((await c.xAutoClaim(key, group, name, 0, '0', { COUNT: 1000 }))

@@ -1,11 +1,8 @@
 #!/usr/bin/env python3
 """Unchanged Node.js programs under `holdfast exec`, with better-sqlite3 and node:sqlite.
-Run: HOLDFASTD=build/holdfastd tests/clients/test_exec_node.py [a driver, or part of a test's name ...]
-
-CURRENT_NODE is the path of a Node.js that has node:sqlite."""
+Run: HOLDFASTD=build/holdfastd tests/clients/test_exec_node.py [a driver, or part of a test's name ...]"""
 import dataclasses
 import functools
-import os
 import pathlib
 import shutil
 import subprocess
@@ -15,7 +12,7 @@ import tempfile
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "cluster"))
 from extension import LIBRARY, environment, link, sanitizers  # noqa: E402
-from harness import HOLDFAST, PATIENCE, SUITE, Cluster, Skip, run_tests  # noqa: E402
+from harness import HOLDFAST, PATIENCE, SUITE, Cluster, run_tests  # noqa: E402
 
 SCRIPT = pathlib.Path(LIBRARY).with_name("holdfast-sqlite.cjs")
 INSERT = """const insert = (item) =>
@@ -25,16 +22,15 @@ INSERT = """const insert = (item) =>
 @dataclasses.dataclass(frozen=True)
 class Driver:
     name: str
-    is_current: bool
     modules: str
     required: str = "const Database = require('better-sqlite3');"
     imported: str = "import Database from 'better-sqlite3';"
 
 
 DRIVERS = [
-    Driver("better_sqlite3_12", False, "node"),
-    Driver("better_sqlite3_13", True, "node-current"),
-    Driver("node_sqlite", True, "node-current", "const Database = require('node:sqlite').DatabaseSync;",
+    Driver("better_sqlite3_12", "node"),
+    Driver("better_sqlite3_13", "node-current"),
+    Driver("node_sqlite", "node-current", "const Database = require('node:sqlite').DatabaseSync;",
            "import { DatabaseSync as Database } from 'node:sqlite';"),
 ]
 
@@ -46,9 +42,7 @@ def cluster():
 
 class App:
     def __init__(self, driver):
-        self.driver, self.node = driver, os.environ.get("CURRENT_NODE") if driver.is_current else "node"
-        if not shutil.which(self.node or ""):
-            raise Skip("CURRENT_NODE is not set")
+        self.driver = driver
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="app", dir=cluster().dir)).resolve()
         (self.dir / "node_modules").symlink_to(HERE / "extension" / driver.modules / "node_modules")
         cluster().node(1).call("SQL.DATABASE", "CREATE", self.dir.name)
@@ -64,7 +58,7 @@ class App:
     def run(self, *words, tool=HOLDFAST, preloads=True, status=0, **variables):
         """Some builds of Node.js share their SQLite. Without preloading, they behave like those that contain it."""
         before = [] if preloads else ["env", "LD_PRELOAD=" + ":".join(sanitizers())]
-        done = subprocess.run([tool, "exec", "--", *before, self.node, *words], cwd=self.dir, text=True,
+        done = subprocess.run([tool, "exec", "--", *before, "node", *words], cwd=self.dir, text=True,
                               env=environment(cluster(), preload=False, HOLDFAST_LINKS=None, **variables),
                               stdin=subprocess.DEVNULL, capture_output=True, timeout=4 * PATIENCE)
         assert done.returncode == status and (status != 0 or "holdfast" not in done.stderr), done

@@ -10,7 +10,7 @@ A program in extension/drivers reads lines with a verb and its statements, separ
     begin, commit, rollback   the driver's calls
     block                     the driver's function that runs statements in a transaction
 
-CURRENT_PYTHON, CURRENT_PHP and CURRENT_NODE are the programs of current releases. The drivers run at the same time,
+CURRENT_PYTHON and CURRENT_PHP are the programs of current releases. The drivers run at the same time,
 because most of the time passes in outages."""
 import contextlib
 import dataclasses
@@ -67,9 +67,9 @@ def jdbc(mode):
                   is_preloaded=False, build=f"javac -J{quick} -d . -cp {jar} {PROGRAMS}/Main.java")
 
 
-def node(name, mode, verbs, program="$CURRENT_NODE", packages="node-current"):
+def node(name, mode, verbs, packages="node-current"):
     script = f"--require {os.path.dirname(LIBRARY)}/holdfast-sqlite.cjs" if mode != "builtin" else ""
-    return Driver(f"node_{name}", f"{program} {script} {PROGRAMS}/main.mjs {mode}", verbs, is_preloaded=False,
+    return Driver(f"node_{name}", f"node {script} {PROGRAMS}/main.mjs {mode}", verbs, is_preloaded=False,
                   build=f"ln -s {HERE}/extension/{packages}/node_modules .")
 
 
@@ -90,7 +90,7 @@ DRIVERS = [
     jdbc("manual"),
     Driver("go_mattn", "./main", "begin", is_preloaded=False,
            build=f"GO111MODULE=off GOPATH=/usr/share/gocode go build -tags libsqlite3 {PROGRAMS}/main.go"),
-    node("better_12", "better", "each begin block", "node", "node"),
+    node("better_12", "better", "each begin block", "node"),
     node("better_13", "better", "each begin block"),
     node("drizzle", "drizzle", "block"),
     node("builtin", "builtin", "each begin"),

@@ -41,7 +41,7 @@ from_conda() {
 
 from_npm() { # FOLDER [OPTION ...]
     cd "$1" || return
-    [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --no-audit --no-fund --silent "${@:2}"
+    [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --engine-strict --no-audit --no-fund --silent "${@:2}"
 }
 
 # It is compiled with the headers of the installed Node.js, because its installer would download a binary from GitHub.

@@ -3,7 +3,6 @@ import functools
 import importlib
 import os
 import re
-import shutil
 import string
 import subprocess
 import sys
@@ -55,7 +54,6 @@ def needs_of(job):
 def install_packages(jobs):
     """Runs in the foreground, because sudo may ask for a password."""
     packages = {package for job in jobs for name in needs_of(job) for package in NEEDS[name].packages.split()}
-    packages -= {package for package, program in (("nodejs", "node"), ("npm", "npm")) if shutil.which(program)}
     script = '. deploy/packages.sh && install_packages $BUILD_PACKAGES "$@"'
     return subprocess.call(["bash", "-c", script, "bash", *PACKAGES_OF_ALL.split(), *sorted(packages)], cwd=TOP) == 0
 

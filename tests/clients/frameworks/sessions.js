@@ -4,7 +4,6 @@
 const assert = require('node:assert');
 const http = require('node:http');
 const session = require('express-session');
-const { RedisStore } = require('connect-redis');
 const { createClient } = require('redis');
 const { until } = require('../wait.js');
 
@@ -12,6 +11,7 @@ async function serve(port) {
   const client = createClient({ socket: { port, host: '127.0.0.1' } });
   client.on('error', () => {}); // it connects again
   await client.connect();
+  const { RedisStore } = await import('connect-redis');
   const store = new RedisStore({ client });
   const load = session({ store, secret: 'a secret', resave: false, saveUninitialized: false });
   const paths = {
