@@ -2,10 +2,14 @@ project('holdfast', 'c',
   version: '0.7.0',
   license: 'MIT',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=c11', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false',
+  # Meson 1.0 knows C23 only as c2x.
+  default_options: ['c_std=c2x', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false',
     'b_staticpic=false']) # ours go into programs only, where functions can be inlined
 
 cc = meson.get_compiler('c')
+if cc.version().version_compare(cc.get_id() == 'clang' ? '<22' : '<16')
+  error('Holdfast needs GCC 16 or Clang 22, but the compiler is', cc.get_id(), cc.version() + '. CC selects another.')
+endif
 add_project_arguments(cc.get_supported_arguments(
   '-Wconversion', '-Wno-sign-conversion', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes',
   '-Wswitch-enum', '-Wundef', '-Wvla', '-Wformat=2', '-Wcast-align', '-Wimplicit-fallthrough',

@@ -1,9 +1,10 @@
 # shellcheck shell=bash
 # Sourced by deploy/quickstart and tests/run: installs Debian packages, and only those that are missing.
+# GCC 16 and Node.js 26 must already be on the machine, because Debian 12 and 13 have older ones.
 # On Debian 12 libraft comes from bookworm-backports, whose mirror is taken from the machine's own sources.
 
 # shellcheck disable=SC2034 # for those who source this
-BUILD_PACKAGES="gcc libc6-dev meson ninja-build pkg-config libraft-dev libuv1-dev libsqlite3-dev
+BUILD_PACKAGES="binutils libc6-dev meson ninja-build pkg-config libraft-dev libuv1-dev libsqlite3-dev
 libjansson-dev libcurl4-openssl-dev libxxhash-dev libhiredis-dev libedit-dev libzstd-dev libssl-dev liblua5.1-0-dev
 lua-cjson-dev lua-bitop-dev zlib1g-dev liblz4-dev libsnappy-dev libpcre2-dev librdkafka-dev libisal-dev"
 
@@ -21,7 +22,7 @@ check_system() {
     esac
     cat >&2 <<EOF
 This script supports Debian 12 and 13, but this machine runs '${id:-unknown} ${version}'. Holdfast itself needs:
-  a C11 compiler, meson >= 1.0, ninja, pkg-config,
+  GCC >= 16 or Clang >= 22, meson >= 1.0, ninja, pkg-config,
   libraft >= 0.22.1 (cowsql/raft), libuv >= 1.44, SQLite >= 3.40, jansson, xxHash, hiredis, libedit, zstd,
   zlib, LZ4, Snappy, PCRE2, OpenSSL >= 3.0, Lua 5.1 with its cjson and bitop as static libraries,
   libcurl >= 7.84, librdkafka >= 2.0, ISA-L >= 2.30

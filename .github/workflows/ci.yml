@@ -29,6 +29,15 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - name: GCC 16 and Node.js 26, with Debian's libraries
+        run: |
+          micromamba create -y -p /opt/gcc -c conda-forge gxx_impl_linux-64=16
+          micromamba create -y -p /opt/node -c conda-forge nodejs=26
+          for name in cc gcc c++ g++; do
+            printf '#!/bin/sh\nexec /opt/gcc/bin/x86_64-conda-linux-gnu-%s --sysroot=/ "$@"\n' $name >/usr/local/bin/$name
+            chmod +x /usr/local/bin/$name
+          done
+          echo /opt/node/bin >>"$GITHUB_PATH"
       - if: github.event_name != 'schedule'
         run: .ci/run
       - if: github.event_name == 'schedule'

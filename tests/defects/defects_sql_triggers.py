@@ -42,7 +42,7 @@ defect("member-commits-twice", "R466", "a member commits its rows again for an o
 
 defect("cached-script-loads-for-free", "R464", "a trigger's script takes fewer steps on a node that has cached it",
        ("src/machine/script/machine.c", "        if (m->over != OVER_NOT && m->over != OVER_CANCELED)\n",
-        "        static _Thread_local const void *previous;\n"
+        "        static thread_local const void *previous;\n"
         "        if ($cached-script-loads-for-free && image == previous)\n"
         "            call->loading_steps = HOOK_STEPS;\n"
         "        previous = image;\n        if (m->over != OVER_NOT && m->over != OVER_CANCELED)\n"),

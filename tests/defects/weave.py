@@ -34,7 +34,6 @@ HEADER = """/* defect.h: switches of seeded defects (made by tests/defects/weave
 #ifndef HF_BASE_DEFECT_H
 #define HF_BASE_DEFECT_H
 
-#include <stdbool.h>
 
 extern unsigned hf_defect_on; /* the number of HOLDFAST_DEFECT, from before main on; 0 = none */
 
@@ -242,7 +241,7 @@ def compile_errors(files, woven):
         write(tree, woven)
         lua = subprocess.run(["pkg-config", "--cflags", "lua5.1"], capture_output=True, text=True).stdout.split()
         changed = [path for path, body in woven.items() if path.endswith(".c") and body != files.get(path)]
-        run = subprocess.run(["cc", "-fsyntax-only", "-std=c11", "-Werror=implicit-function-declaration", *lua,
+        run = subprocess.run(["cc", "-fsyntax-only", "-std=c23", "-Werror=implicit-function-declaration", *lua,
                               "-D_GNU_SOURCE", '-DHF_VERSION=""', "-Iinclude", "-Itests", "-Itests/lint/include",
                               *(f"-I{layer}" for layer in (tree / "src").iterdir()), *changed],
                              cwd=tree, capture_output=True, text=True)

@@ -95,7 +95,7 @@ static void *serve(void *client)
 /* Returns a socket, or -1 at the end of the input. */
 static int receive_client(void)
 {
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(int))];
+    alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(int))];
     char byte;
     struct msghdr message = {.msg_iov = &(struct iovec){&byte, 1},
                              .msg_iovlen = 1,

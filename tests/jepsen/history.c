@@ -60,7 +60,7 @@ const struct hj_function hj_functions[HJ_FN_COUNT] = {
 #define GROW(array, n, cap)                                                                                            \
     do {                                                                                                               \
         if ((n) == (cap)) {                                                                                            \
-            (cap) = (cap) ? (cap)*2 : 64;                                                                              \
+            (cap) = (cap) ? (cap) * 2 : 64;                                                                            \
             (array) = hf_realloc((array), (size_t)(cap) * sizeof *(array));                                            \
         }                                                                                                              \
     } while (0)

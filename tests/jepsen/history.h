@@ -15,7 +15,6 @@
 
 #include "base/buf.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HJ_NIL   INT64_MIN /* "no value"; written as nil */

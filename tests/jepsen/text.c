@@ -190,7 +190,7 @@ static bool parse_time(struct hf_slice word, int64_t *out)
 static bool parse_mop(struct hj_history *h, struct hf_slice word, struct hj_mop *m, int64_t **list, uint32_t *n)
 {
     const uint8_t *p = word.ptr, *end = p + word.len, *colon;
-    static _Thread_local int64_t values[65536];
+    static thread_local int64_t values[65536];
 
     memset(m, 0, sizeof *m);
     if (word.len < 4 || (p[0] != 'r' && p[0] != 'a') || p[1] != ':')

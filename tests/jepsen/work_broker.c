@@ -8,7 +8,7 @@
 
 #define TOPICS        3u /* and one more for `emit`, which has this number */
 #define OFFSET_COMMIT 8
-_Static_assert(TOPICS <= HJ_PRODUCER_TOPICS && TOPICS < HJ_SLOTS, "each topic has a sequence and a slot");
+static_assert(TOPICS <= HJ_PRODUCER_TOPICS && TOPICS < HJ_SLOTS, "each topic has a sequence and a slot");
 
 struct name {
     char text[HJ_KEY_BYTES];

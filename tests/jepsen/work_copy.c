@@ -13,7 +13,7 @@
 #define FETCH_BYTES (64 << 10)
 #define INPUT       "input"
 #define OUTPUT      "output"
-_Static_assert(PARTITIONS <= HJ_PRODUCER_TOPICS && PARTITIONS <= HJ_SLOTS, "each partition has a sequence and a slot");
+static_assert(PARTITIONS <= HJ_PRODUCER_TOPICS && PARTITIONS <= HJ_SLOTS, "each partition has a sequence and a slot");
 
 static struct hj_partition partition_of(const char *topic, unsigned index)
 {

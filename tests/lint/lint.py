@@ -308,9 +308,10 @@ GUIDE_WORDS_MAX = {"Guide: start": 4500, "Guide: write an application": 8500, "G
 MANUAL_WORDS_MAX = 214000
 PAGE_LINES_MAX = {"docs/operate/performance.md": 150}
 CPPCHECK = "2.10"
-CLANG = "14"  # clang-format and clang-tidy
+CLANG = "22"  # clang-format and clang-tidy
 # cppcheck findings that are wrong: id:file -> why.
 CPPCHECK_WRONG = {
+    "arrayIndexOutOfBoundsCond:*src/common/base/mem.c": "it takes the lower bound of a payer for an upper one",
     "nullPointer:*src/raft/peer/peer.c": "it does not see that HF_ASSERT ends the process",
     "uninitvar:*src/raft/consensus/receive.c": "an insertion sort: only places below `at` are read, which were written",
 }
@@ -386,7 +387,7 @@ def affected(paths, changed):
 def c_flags():
     lua = subprocess.run(["pkg-config", "--cflags", "lua5.1"], capture_output=True, text=True).stdout
     lua = lua.replace("-I", "-isystem").split()  # findings in its headers are not reported
-    flags = ["-std=c11", *INCLUDES, "-Iinclude", "-Itests", *lua, "-D_GNU_SOURCE", '-DHF_VERSION=""']
+    flags = ["-std=c23", *INCLUDES, "-Iinclude", "-Itests", *lua, "-D_GNU_SOURCE", '-DHF_VERSION=""']
     return flags + ["-Itests/unit/propose", '-DHF_GOLDEN_DIR=""', '-DSAMPLES_DIR=""']  # as in meson.build
 
 
@@ -740,7 +741,8 @@ def check_tsc(root):
     """The types of new JavaScript outside tests/, as TypeScript infers them."""
     modules = TOP / "tests/lint/node_modules"
     paths = [path for path in new_files(root, ["."], JS_FILES) if not path.startswith("tests/")]
-    command = [str(modules / ".bin/tsc"), "--noEmit", "--allowJs", "--checkJs", "--skipLibCheck", "--target", "es2022",
+    command = [str(modules / ".bin/tsc"), "--noEmit", "--allowJs", "--checkJs", "--skipLibCheck", "--target", "esnext",
+               "--strict", "false",  # it would demand annotations
                "--module", "preserve", "--typeRoots", str(modules / "@types"), "--types", "node"]
     for line in findings_of(root, command, paths):
         imported = re.match(r"(\S+\.[cm]?js)\(\d+,\d+\): ", line)

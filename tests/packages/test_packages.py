@@ -67,6 +67,12 @@ def prepare_builder(root):
                  f"{MACHINE}")
     shutil.copy(os.path.join(TOP, "deploy/packages.sh"), root)
     inside(root, "bash -c '. /packages.sh && install_packages $BUILD_PACKAGES build-essential debhelper'")
+    # Debian's own GCC is too old. This one is told to use Debian's headers and libraries.
+    run(shutil.which("micromamba") or "micromamba", "create", "-y", "-p", f"{root}/opt/gcc", "-c", "conda-forge",
+        "--always-copy", "gcc_impl_linux-64=16")
+    with open(f"{root}/usr/local/bin/cc", "w", encoding="ascii") as f:
+        f.write('#!/bin/sh\nexec /opt/gcc/bin/x86_64-conda-linux-gnu-gcc --sysroot=/ "$@"\n')
+    os.chmod(f.name, 0o755)
 
 
 def prepare_machine(root):

@@ -15,7 +15,6 @@
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
@@ -39,7 +38,7 @@
 #define REPLACE(type, name, ...)                                                                                       \
     type replaced_##name(__VA_ARGS__) __asm__(#name);                                                                  \
     type replaced_##name(__VA_ARGS__)
-#define ORIGINAL(name) ((__typeof__(replaced_##name) *)dlsym(RTLD_NEXT, #name))
+#define ORIGINAL(name) ((typeof(replaced_##name) *)dlsym(RTLD_NEXT, #name))
 
 enum action { ACTION_RUN, ACTION_BEGIN_COUNT, ACTION_END_COUNT };
 
@@ -62,7 +61,7 @@ static struct thread threads[THREADS_MAX], *current = threads;
 static size_t n_threads = 1;
 static uint64_t now_ns = 1700000000 * SECOND_NS; /* of all clocks */
 static uint64_t n_allocations;
-static _Thread_local bool is_uncounted;
+static thread_local bool is_uncounted;
 
 static void toggle_count(void)
 {

@@ -7,7 +7,6 @@
 #include <hiredis/hiredis.h>
 #include <postgresql/libpq-fe.h>
 #include <sqlite3.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,7 +25,7 @@ static redisContext *redis;
 static PGconn *postgres;
 static sqlite3 *db;
 
-static _Noreturn void fail(const char *why)
+[[noreturn]] static void fail(const char *why)
 {
     fprintf(stderr, "sqlite_load: %s: %s\n", target, why);
     exit(1);

@@ -116,7 +116,7 @@ struct hf_meter __wrap_hf_store_swap_meter(struct hf_store *s, struct hf_meter n
     return old;
 }
 
-static _Noreturn void fail(const char *what)
+[[noreturn]] static void fail(const char *what)
 {
     fprintf(stderr, "seed %" PRIu64 ": %s:", seed, what);
     for (uint32_t i = 0; i < n_words; i++)

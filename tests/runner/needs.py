@@ -37,8 +37,8 @@ BUILDS = {
     "counted": Build((*O1, "-Dtests=false"), LEAN, 40),
     "tsan": Build((*O1, "-Dcrash_points=true", "-Db_sanitize=thread"), LEAN, 420, 5),
     # The short runs of the fuzzers take less time than the optimizer would.
-    "fuzzers": Build(("-Doptimization=0", *FUZZ), FUZZ_FLAGS, 400, compiler="ccache clang"),
-    "fuzzers-o1": Build(("-Doptimization=1", *FUZZ), FUZZ_FLAGS, 700, compiler="ccache clang"),
+    "fuzzers": Build(("-Doptimization=0", *FUZZ), FUZZ_FLAGS, 400, compiler="ccache clang-22"),
+    "fuzzers-o1": Build(("-Doptimization=1", *FUZZ), FUZZ_FLAGS, 700, compiler="ccache clang-22"),
     "release": Build(("--buildtype=release",), processor_seconds=380),
 }
 PACKAGES_OF_ALL = "check python3 ccache iproute2"
@@ -50,11 +50,11 @@ def conda(name, packages, **env):
 
 
 def npm(folder, options="", packages="", seconds=20):
-    return Need(f"nodejs npm {packages}", f"from_npm {folder} {options}", seconds, seconds * 3 // 4)
+    return Need(packages, f"from_npm {folder} {options}", seconds, seconds * 3 // 4)
 
 
 NEEDS = {
-    **{name: Need("clang libclang-rt-dev" if build.compiler else "") for name, build in BUILDS.items()},
+    **{name: Need("clang-22 libclang-rt-22-dev" if build.compiler else "") for name, build in BUILDS.items()},
     "tools": Need("redis-server redis-tools sqlite3 zstd curl kcat python3-redis python3-kafka"),
     "frameworks": Need("python3-rq python3-celery ruby-sidekiq php-cli php-redis php-illuminate-queue "
                        "php-illuminate-redis python3-django-redis"),
@@ -67,18 +67,17 @@ NEEDS = {
     "sqlite-drivers": Need("python3-alembic ruby-activerecord ruby-railties ruby-sqlite3 rake php-cli php-sqlite3 "
                            "php-laravel-framework default-jdk-headless libxerial-sqlite-jdbc-java golang-go "
                            "golang-github-mattn-go-sqlite3-dev"),
-    "better-sqlite3": Need("nodejs npm g++ make", "get_better_sqlite3", 60, 55),
-    "node": conda("node", "nodejs=26", CURRENT_NODE="bin/node"),
+    "better-sqlite3": Need("make", "get_better_sqlite3", 60, 55),
     "php": conda("php", "php=8.5", CURRENT_PHP="bin/php"),
     "python": conda("python", "python=3.13 django=6.0 sqlalchemy=2.1", CURRENT_PYTHON="bin/python"),
     "better-sqlite3-13": npm("tests/clients/extension/node-current", "--ignore-scripts"),
     "applications": Need("php-cli php-fpm php-intl php-mbstring php-sqlite3 php-xml libfcgi-bin", "get_applications",
                          10, 3, (("APPLICATIONS", "build-applications"),)),
-    "compilers": Need("clang libclang-rt-dev g++"),
-    "linters": npm("tests/lint", packages="clang-format clang-tidy cppcheck flake8 mypy mkdocs libpq-dev"),
+    "linters": npm("tests/lint", packages="clang-format-22 clang-tidy-22 cppcheck flake8 mypy mkdocs libpq-dev"),
     "man": Need("man-db zsh"),
     "valgrind": Need("valgrind"),
-    "qemu": Need("gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user", "tests/arm64/run build", 300, 600),
+    # Debian's cross compiler is too old. It supplies only the linker and the runtime.
+    "qemu": Need("clang-22 gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user", "tests/arm64/run build", 300, 600),
     "gcovr": Need("gcovr"),
     "nspawn": Need("debootstrap systemd-container"),
     "examples": npm("examples"),

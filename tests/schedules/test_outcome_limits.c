@@ -318,7 +318,8 @@ static unsigned count_logged(struct sim *s, const char *command, const char *tex
     hf_sim_run_for(s, 200);
     hf_log_silence(!s->trace);
     ck_assert(dup2(saved, STDERR_FILENO) >= 0 && close(saved) == 0);
-    for (rewind(file); fgets(line, sizeof line, file);)
+    ck_assert_int_eq(fseek(file, 0, SEEK_SET), 0);
+    while (fgets(line, sizeof line, file))
         n += strstr(line, text) != NULL;
     fclose(file);
     return n;

@@ -4,7 +4,6 @@
 #ifndef HF_SIM_HASH_H
 #define HF_SIM_HASH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,7 @@
  * A free block contains a marker, so a double free or a write after free aborts the run. */
 #include <errno.h>
 #include <malloc.h>
-#include <stdbool.h>
+#include <stdckdint.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -150,7 +150,7 @@ void *calloc(size_t n, size_t size)
     bool is_fresh;
     void *block;
 
-    if (__builtin_mul_overflow(n, size, &total)) {
+    if (ckd_mul(&total, n, size)) {
         errno = ENOMEM;
         return NULL;
     }

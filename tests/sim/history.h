@@ -2,7 +2,6 @@
 #ifndef HF_SIM_HISTORY_H
 #define HF_SIM_HISTORY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HF_HISTORY_OPS_MAX 64

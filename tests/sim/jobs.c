@@ -81,7 +81,7 @@ static void on_event(void *data, const struct hf_sim_event *e)
     send_record(*(int *)data, 'E', e, sizeof *e);
 }
 
-_Noreturn static void be_child(const struct pool *p, const struct hf_sim_spec *asked, int fd, int text)
+[[noreturn]] static void be_child(const struct pool *p, const struct hf_sim_spec *asked, int fd, int text)
 {
     struct rlimit limit = {.rlim_cur = p->jobs->timeout_s, .rlim_max = p->jobs->timeout_s + 5};
     struct rlimit no_core = {0, 0};

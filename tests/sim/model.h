@@ -9,7 +9,6 @@
 #include "resp/resp.h"
 #include "value/reply.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hf_model;

@@ -42,7 +42,7 @@ static void ask(struct sim *s, const char *text)
     unsigned first = below(s, s->n_all);
 
     for (unsigned i = 0; i < s->n_all; i++) {
-        if (hf_sim_connect(&s->operator, & s->nodes[(first + i) % s->n_all])) {
+        if (hf_sim_connect(&s->operator, &s->nodes[(first + i) % s->n_all])) {
             hf_sim_send(s, &s->operator, text, HF_READ_LINEARIZABLE, 0, on_answer);
             return;
         }

@@ -3,7 +3,6 @@
 #ifndef HF_SIM_PAGES_H
 #define HF_SIM_PAGES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

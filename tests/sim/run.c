@@ -624,7 +624,7 @@ void hf_sim_print_tally(const uint64_t tally[TALLIES])
                                         "no record in another shard",
                                         "several shards"};
 
-    _Static_assert(sizeof names / sizeof names[0] == TALLIES, "a name each");
+    static_assert(sizeof names / sizeof names[0] == TALLIES, "a name each");
     for (unsigned i = 0; i < TALLIES; i++)
         printf("%s%" PRIu64 " %s", i ? ", " : "", tally[i], names[i]);
     printf("\n");

@@ -260,7 +260,7 @@ struct shard {
     size_t n_entries, entries_cap;
     struct {
         uint64_t ms, index;
-    } * delivered; /* when which entry was the newest that any node had */
+    } *delivered; /* when which entry was the newest that any node had */
     size_t n_delivered, delivered_cap;
     struct hf_buf positions; /* u64 per index since its fork: the position in the common log */
     struct hf_buf feed_sums; /* u32 per index: checksum of the entry's feed; 0 = none yet */

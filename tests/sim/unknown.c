@@ -38,8 +38,11 @@ static void each_request(struct sim *s, void (*cb)(struct sim *s, struct request
     const struct {
         struct client *first;
         unsigned n;
-    } groups[] = {{s->clients, CLIENTS}, {s->consumers, GROUP_CLIENTS}, {s->producers, KAFKA_CLIENTS}, {&s->visitor, 1},
-                  {&s->operator, 1 } };
+    } groups[] = {{s->clients, CLIENTS},
+                  {s->consumers, GROUP_CLIENTS},
+                  {s->producers, KAFKA_CLIENTS},
+                  {&s->visitor, 1},
+                  {&s->operator, 1}};
 
     for (size_t g = 0; g < sizeof groups / sizeof groups[0]; g++)
         for (struct client *c = groups[g].first; c < groups[g].first + groups[g].n; c++)

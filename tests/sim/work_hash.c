@@ -138,7 +138,7 @@ static void write_key(struct sim *s, const struct client *c, struct hf_sim_text 
             hf_sim_add(t, "HF.LEASE ATTACH %" PRIu64 " h%u", c->lock.lease, key);
             break;
         }
-        __attribute__((fallthrough));
+        [[fallthrough]];
     default:
         hf_sim_add(t, "APPEND h%u 1", key);
         break;

@@ -17,7 +17,7 @@
 
 /* The first KAFKA_IDS clients are transactional producers. */
 enum { KAFKA_IDEMPOTENT = KAFKA_IDS, KAFKA_READER, KAFKA_NETWORK };
-_Static_assert(KAFKA_NETWORK + 1 == KAFKA_CLIENTS, "a connection for each");
+static_assert(KAFKA_NETWORK + 1 == KAFKA_CLIENTS, "a connection for each");
 
 /* In place of Kafka's error. */
 enum { KAFKA_REFUSED = -100, KAFKA_UNKNOWN = -101 };

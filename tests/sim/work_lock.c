@@ -252,7 +252,7 @@ static void use_lease(struct sim *s, struct client *c)
             attach_all(s, c, id);
             return;
         }
-        __attribute__((fallthrough));
+        [[fallthrough]];
     case 1:
     case 2:
     case 3:

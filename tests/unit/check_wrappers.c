@@ -1,6 +1,5 @@
 /* check_wrappers.c: replaces three functions of the library check in all test programs. */
 #include <check.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

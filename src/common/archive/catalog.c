@@ -13,7 +13,7 @@
 
 /* Appends an element to one of the arrays, whose capacities are powers of two, and yields its address. */
 #define APPEND(array, n)                                                                                               \
-    ((array) = ((n) & ((n)-1)) == 0 ? hf_realloc(array, ((n) ? 2 * (n) : 1) * sizeof *(array)) : (array),              \
+    ((array) = ((n) & ((n) - 1)) == 0 ? hf_realloc(array, ((n) ? 2 * (n) : 1) * sizeof *(array)) : (array),            \
      &(array)[(n)++])
 
 struct stretch { /* consecutive sequences in the listing */

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
+#include <stdckdint.h>
 #include <zstd.h>
 
 #define LOG(member) offsetof(struct hf_archive_log, member)
@@ -102,7 +103,7 @@ static void take_time(struct hf_archive_log *log, const struct hf_log_entry *e)
     if (e->type == HF_ENTRY_COMMAND && hf_entry_peek(&header, hf_slice(e->data, e->len)) == 0) {
         if (header.has_offset)
             log->offset_ms = header.offset_ms;
-        if (!__builtin_add_overflow(header.stamp_ms, log->offset_ms, &ms)) {
+        if (!ckd_add(&ms, header.stamp_ms, log->offset_ms)) {
             if (ms < log->last_ms)
                 log->clock_sequence = log->sequence;
             log->last_ms = ms;

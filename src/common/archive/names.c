@@ -4,16 +4,17 @@
 #include "base/util.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdio.h>
 
 #define NUMBER        "%020" PRIu64 /* so that names sort as their numbers do */
 #define NUMBER_DIGITS 20
 #define PROBE_TEXT    "Holdfast uses this object to test the store.\n"
 
-static const char *const folders[] = {
-    [HF_ARCHIVE_LOG] = "log",    [HF_ARCHIVE_HEAD] = "head",        [HF_ARCHIVE_BASE] = "base",
-    [HF_ARCHIVE_PART] = "parts", [HF_ARCHIVE_SEGMENT] = "segments", [HF_ARCHIVE_POINT] = "points",
-    [HF_ARCHIVE_SHARD] = "shard"};
+static const char *const folders[] = {[HF_ARCHIVE_LOG] = "log",          [HF_ARCHIVE_HEAD] = "head",
+                                      [HF_ARCHIVE_BASE] = "base",        [HF_ARCHIVE_PART] = "parts",
+                                      [HF_ARCHIVE_SEGMENT] = "segments", [HF_ARCHIVE_POINT] = "points",
+                                      [HF_ARCHIVE_SHARD] = "shard"};
 static const size_t n_numbers[] = {[HF_ARCHIVE_LOG] = 1,     [HF_ARCHIVE_BASE] = 2,  [HF_ARCHIVE_PART] = 3,
                                    [HF_ARCHIVE_SEGMENT] = 3, [HF_ARCHIVE_POINT] = 2, [HF_ARCHIVE_SHARD] = 0};
 
@@ -41,8 +42,7 @@ static bool parse_name(const char *text, struct hf_archive_name *name)
         if (strspn(text, "0123456789") != NUMBER_DIGITS || text[NUMBER_DIGITS] != (i + 1 < n ? '-' : 0))
             return false;
         for (int k = 0; k < NUMBER_DIGITS; k++, text++)
-            if (__builtin_mul_overflow(*numbers[i], 10, numbers[i]) ||
-                __builtin_add_overflow(*numbers[i], *text - '0', numbers[i]))
+            if (ckd_mul(numbers[i], *numbers[i], 10) || ckd_add(numbers[i], *numbers[i], *text - '0'))
                 return false;
         text++;
     }

@@ -19,7 +19,6 @@
 #include "base/env.h"
 #include "base/stats.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum hf_audit_kind {

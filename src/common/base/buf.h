@@ -6,7 +6,6 @@
 #include "base/loopwork.h"
 
 #include <endian.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -4,7 +4,6 @@
 #ifndef HF_BASE_CENSUS_H
 #define HF_BASE_CENSUS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Like unlink(2) and rename(2). Thread-safe. */

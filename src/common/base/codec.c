@@ -9,7 +9,7 @@
 
 #define OUT_KEPT_BYTES (256 * 1024)
 
-static _Thread_local struct hf_buf thread_out;
+static thread_local struct hf_buf thread_out;
 
 static struct hf_stream_codec *codec_of(struct hf_stream *s)
 {

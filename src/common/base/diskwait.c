@@ -8,8 +8,8 @@
 
 #define FRAMES_MAX 32
 
-static _Thread_local bool is_forbidden_here;
-static _Thread_local unsigned n_allowed; /* of the reasons given and not taken back */
+static thread_local bool is_forbidden_here;
+static thread_local unsigned n_allowed; /* of the reasons given and not taken back */
 
 void hf_diskwait_forbid(bool is_forbidden)
 {

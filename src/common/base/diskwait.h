@@ -7,8 +7,6 @@
 
 #include "base/build_options.h"
 
-#include <stdbool.h>
-
 /* Forbids or allows disk I/O on the calling thread. */
 void hf_diskwait_forbid(bool is_forbidden);
 /* Disk I/O is allowed between these two calls, for the given reason. Calls may nest. */

@@ -11,7 +11,6 @@
 #include "base/fs.h"
 #include "base/heap.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

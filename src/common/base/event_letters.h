@@ -2,7 +2,6 @@
 #ifndef HF_BASE_EVENT_LETTERS_H
 #define HF_BASE_EVENT_LETTERS_H
 
-#include <stdbool.h>
 #include <string.h>
 
 /* Writes the event classes in Redis' canonical form, or returns false for an unknown letter. It omits m, which earlier

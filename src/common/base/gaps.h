@@ -4,7 +4,6 @@
 #ifndef HF_BASE_GAPS_H
 #define HF_BASE_GAPS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Call it regularly, on one thread, with the node's memory. */

@@ -47,7 +47,7 @@ uint64_t hf_hash_xxh64(const void *data, size_t n, uint64_t seed)
 
 #define STATE_ALIGNMENT 64u
 
-_Static_assert(sizeof(struct hf_hasher) >= sizeof(XXH3_state_t) + STATE_ALIGNMENT - 1, "the state fits");
+static_assert(sizeof(struct hf_hasher) >= sizeof(XXH3_state_t) + STATE_ALIGNMENT - 1, "the state fits");
 
 static XXH3_state_t *state_of(const struct hf_hasher *h)
 {

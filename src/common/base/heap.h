@@ -6,7 +6,6 @@
 #ifndef HF_BASE_HEAP_H
 #define HF_BASE_HEAP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

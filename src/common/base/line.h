@@ -3,7 +3,6 @@
 #ifndef HF_BASE_LINE_H
 #define HF_BASE_LINE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define HF_LINE_BYTES 4096u /* the largest atomic write to a pipe */

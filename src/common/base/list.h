@@ -15,7 +15,6 @@
 #include "base/assert.h"
 #include "base/loopwork.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* A node that is in no list is zeroed. */

@@ -9,7 +9,6 @@
 #ifndef HF_BASE_LOG_H
 #define HF_BASE_LOG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum hf_log_level {

@@ -27,7 +27,7 @@ void hf_loopwork_watch(bool is_watching)
 #if HF_CRASH_POINTS
 #define WORK "items=%" PRIu64 " callback=%#" PRIxPTR
 
-static _Thread_local struct {
+static thread_local struct {
     uintptr_t callback, largest; /* the running one; that with the most items in this turn */
     uint64_t largest_items, turn_items, turn_record;
 } here;

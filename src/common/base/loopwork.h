@@ -6,7 +6,6 @@
 
 #include "base/build_options.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HF_LOOPWORK_ITEM_BYTES    128u /* copying this much is one item */
@@ -20,7 +19,7 @@ void hf_loopwork_reached(uintptr_t callback);
 
 #if HF_CRASH_POINTS
 /* Weak, because some programs use these headers without the library. */
-__attribute__((weak, visibility("hidden"), tls_model("initial-exec"))) _Thread_local uint64_t hf_loopwork_items;
+__attribute__((weak, visibility("hidden"), tls_model("initial-exec"))) thread_local uint64_t hf_loopwork_items;
 #define hf_loopwork_count(items) ((void)(hf_loopwork_items += (items)))
 /* Checks the previous callback. The items from here on belong to this one. */
 #define hf_loopwork_enter(callback) hf_loopwork_reached((uintptr_t)(callback))

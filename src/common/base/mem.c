@@ -10,6 +10,7 @@
 
 #include <malloc.h>
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,9 +31,9 @@
 #define BATCH_BYTES      32768
 #define FIRST_OF_CLIENTS (HF_PAYER_NODE + 1)
 
-_Thread_local uint32_t hf_payer;
+thread_local uint32_t hf_payer;
 _Atomic int64_t hf_mem_total;
-static _Thread_local struct {
+static thread_local struct {
     int64_t pending[2], max; /* the second is the node's */
 } batch;
 static _Atomic int64_t charged[PAYERS];
@@ -169,7 +170,7 @@ void *hf_calloc(size_t n, size_t size)
 {
     size_t bytes;
 
-    if (__builtin_mul_overflow(n, size, &bytes))
+    if (ckd_mul(&bytes, n, size))
         bytes = SIZE_MAX;
     if (bytes <= SMALL_BYTES)
         return memset(hf_malloc(bytes), 0, bytes);

@@ -12,7 +12,7 @@
 #define AGAIN_MS         10
 #define TRIES_A_LOG_LINE 6000u /* a minute */
 
-static _Thread_local bool may_wait;
+static thread_local bool may_wait;
 
 void hf_open_may_wait(bool on)
 {

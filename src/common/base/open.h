@@ -5,8 +5,6 @@
 #ifndef HF_BASE_OPEN_H
 #define HF_BASE_OPEN_H
 
-#include <stdbool.h>
-
 /* Like open(2), but retries after a signal. The flags should include O_CLOEXEC. Thread-safe. */
 int hf_open(const char *path, int flags, int mode);
 /* Sets whether hf_open waits for a descriptor on this thread. The default is false: the loop thread must keep running,

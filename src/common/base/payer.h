@@ -4,7 +4,6 @@
 #define HF_BASE_PAYER_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -12,7 +11,7 @@
 #define HF_PAYER_NOBODY 0u /* the default, so that memory of which nobody has thought is visible */
 #define HF_PAYER_NODE   1u /* the state, the log and caches, which have limits of their own */
 
-extern _Thread_local uint32_t hf_payer;
+extern thread_local uint32_t hf_payer;
 extern _Atomic int64_t hf_mem_total; /* private */
 
 /* Returns the thread's previous payer, which the caller must restore. */

@@ -2,8 +2,6 @@
 #ifndef HF_BASE_PERCENT_H
 #define HF_BASE_PERCENT_H
 
-#include <stdbool.h>
-
 /* Decodes the text in place. "%00", and a '%' without two hexadecimal digits, stay as they are; it returns false if the
  * text has one of them. */
 bool hf_percent_decode(char *text);

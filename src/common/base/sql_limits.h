@@ -3,7 +3,6 @@
 #ifndef HF_BASE_SQL_LIMITS_H
 #define HF_BASE_SQL_LIMITS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hf_sql_limits {

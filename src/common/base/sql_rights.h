@@ -3,7 +3,6 @@
 #ifndef HF_BASE_SQL_RIGHTS_H
 #define HF_BASE_SQL_RIGHTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum hf_sql_access { HF_SQL_ACCESS_READ, HF_SQL_ACCESS_WRITE, HF_SQL_ACCESS_SCHEMA };

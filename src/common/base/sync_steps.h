@@ -7,7 +7,6 @@
 #include "base/env.h"
 #include "base/fs.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HF_SYNC_STEP_BYTES (UINT64_C(1) << 20) /* the initial and minimum step */

@@ -5,7 +5,6 @@
 
 #include "base/buf.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 static inline uint64_t hf_min_u64(uint64_t a, uint64_t b)

@@ -100,7 +100,7 @@ struct hf_salt hf_salt_new(void)
 {
     struct hf_salt salt;
 
-    _Static_assert(sizeof salt.bytes == AT_CRC - AT_SALT, "the salt fills its field");
+    static_assert(sizeof salt.bytes == AT_CRC - AT_SALT, "the salt fills its field");
     if (RAND_bytes(salt.bytes, sizeof salt.bytes) != 1)
         hf_fatal("OpenSSL cannot generate random bytes");
     return salt;

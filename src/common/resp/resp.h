@@ -6,7 +6,6 @@
 #include "base/buf.h"
 #include "value/value.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hf_resp_limits {
@@ -47,7 +46,7 @@ struct hf_resp_parser {
     uint32_t cap;
     struct hf_resp_span {
         size_t offset, len;
-    } * spans;
+    } *spans;
     struct hf_buf scratch; /* the arguments of an inline command */
 };
 

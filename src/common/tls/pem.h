@@ -4,7 +4,6 @@
 #define HF_TLS_PEM_H
 
 #include <openssl/x509.h>
-#include <stdbool.h>
 
 /* The certificates of one file, in its order. Other blocks, and text between blocks, are skipped. */
 struct hf_pem {

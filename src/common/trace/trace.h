@@ -15,7 +15,6 @@
 #include "base/stats.h"
 #include "entry/entry.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Private: the number of commands until the next sample; 0 = off. */

@@ -18,7 +18,6 @@
 
 #include "base/buf.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum hf_reply_tag {

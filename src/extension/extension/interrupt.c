@@ -24,8 +24,8 @@ static size_t find_flag(const sqlite3_api_routines *api)
 
 static bool is_flag_set(const struct file *f)
 {
-    static _Thread_local const sqlite3_api_routines *known;
-    static _Thread_local size_t offset;
+    static thread_local const sqlite3_api_routines *known;
+    static thread_local size_t offset;
     const sqlite3_api_routines *api = f->host->api;
     int (*is_interrupted)(sqlite3 *);
 

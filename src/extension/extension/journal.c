@@ -9,7 +9,7 @@ struct journal {
     struct file *database; /* NULL if the program's own VFS wraps it */
     struct spill spill;
 };
-_Static_assert(sizeof(struct journal) <= FILE_HANDLE_BYTES, "a journal fits into SQLite's handle");
+static_assert(sizeof(struct journal) <= FILE_HANDLE_BYTES, "a journal fits into SQLite's handle");
 
 static struct spill *spill_of(sqlite3_file *handle)
 {

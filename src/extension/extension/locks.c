@@ -22,7 +22,7 @@
 /* ---- the busy handler ---------------------------------------------------------------------------------- */
 
 /* It has no pointer and lapses by itself, because a handler may switch fibers or never return. */
-static _Thread_local struct {
+static thread_local struct {
     uint64_t skip_before_us; /* the next sleep would waste a turn */
     uint32_t skipped_us;
 } sleeps;

@@ -11,18 +11,17 @@
 #include <holdfast/sqlite.h>
 #include <link.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define EXPORTED                __attribute__((visibility("default")))
-#define FUNCTION(library, name) ((__typeof__(&(name)))dlsym(library, #name))
+#define FUNCTION(library, name) ((typeof(&(name)))dlsym(library, #name))
 #define SYSTEM_SQLITE           "libsqlite3.so"
 
 static bool is_watching; /* the dynamic linker's lock protects it */
 static _Atomic(void *) system_sqlite;
-static _Thread_local bool has_seen_initialization;
+static thread_local bool has_seen_initialization;
 
 /* Only an extension's entry point receives the table of functions, so a connection is needed. */
 static void add_extension(void *sqlite)

@@ -33,7 +33,7 @@ static void *call_step(void *data)
 static bool try_step(struct step *s)
 {
     int (*is_in_ruby)(void) = (int (*)(void))dlsym(RTLD_DEFAULT, "ruby_thread_has_gvl_p");
-    void *(*protect)(void *(*)(void *), void *, int *) = (__typeof__(protect))dlsym(RTLD_DEFAULT, "rb_protect");
+    void *(*protect)(void *(*)(void *), void *, int *) = (typeof(protect))dlsym(RTLD_DEFAULT, "rb_protect");
     void (*set_exception)(void *) = (void (*)(void *))dlsym(RTLD_DEFAULT, "rb_set_errinfo");
     sqlite3 *db = s->api->db_handle(s->stmt);
     int jump = 0;

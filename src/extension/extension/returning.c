@@ -49,8 +49,8 @@ static size_t find_counter(const sqlite3_api_routines *api)
 /* Returns 0 if this copy of SQLite cannot commit early. */
 static size_t counter_of(const sqlite3_api_routines *api)
 {
-    static _Thread_local const sqlite3_api_routines *known;
-    static _Thread_local size_t counter;
+    static thread_local const sqlite3_api_routines *known;
+    static thread_local size_t counter;
 
     if (counter == 0 || known != api)
         counter = api->progress_handler != NULL && api->trace_v2 != NULL ? find_counter(api) : 0;

@@ -30,7 +30,7 @@ struct router {
 };
 
 static _Atomic(struct router *) routers;
-static _Thread_local bool was_path_absent; /* the last one that the VFS `holdfast` has resolved */
+static thread_local bool was_path_absent; /* the last one that the VFS `holdfast` has resolved */
 
 /* A program's own VFS may copy methods of the default one, and call them with itself. It precedes that one in SQLite's
  * list, or has its pAppData. */

@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 
 #define LIBSSL "libssl.so.3"
-_Static_assert(OPENSSL_SHLIB_VERSION == 3, "the headers must match LIBSSL");
+static_assert(OPENSSL_SHLIB_VERSION == 3, "the headers must match LIBSSL");
 
 /* clang-format off */
 #define FUNCTIONS(X) \
@@ -28,7 +28,7 @@ _Static_assert(OPENSSL_SHLIB_VERSION == 3, "the headers must match LIBSSL");
 /* clang-format on */
 
 static struct {
-#define X(name) __typeof__(name) *(name);
+#define X(name) typeof(name) *(name);
     FUNCTIONS(X)
 #undef X
 } api;

@@ -2,8 +2,6 @@
 #ifndef HF_EXTENSION_URI_H
 #define HF_EXTENSION_URI_H
 
-#include <stdbool.h>
-
 #define URI_VFS            "holdfast"
 #define URI_PARAMETERS_MAX 32
 

@@ -223,7 +223,7 @@ static bool build_read(struct hf_wire *w, const struct hf_wire_version *version,
     const struct words head = WORDS(PAGES(w, "READ"), VERSION(version));
     size_t n = head.n + 2 * n_ranges;
     struct hf_slice *words;
-    char(*texts)[24];
+    char (*texts)[24];
 
     bytes_truncate(&w->room, 0);
     words = (void *)bytes_append(&w->room, n * (sizeof *words + sizeof *texts));

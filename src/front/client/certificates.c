@@ -324,8 +324,8 @@ static int64_t left_s(const struct hf_certificates *s, enum hf_tls_dated which)
 
 static void count_left(struct hf_certificates *s)
 {
-    static const char *const labels[] = {
-        [HF_TLS_OWN] = "certificate=\"node\"", [HF_TLS_AUTHORITY] = "certificate=\"authority\""};
+    static const char *const labels[] = {[HF_TLS_OWN] = "certificate=\"node\"",
+                                         [HF_TLS_AUTHORITY] = "certificate=\"authority\""};
 
     for (enum hf_tls_dated i = 0; i < HF_TLS_N_DATED; i++) {
         if (s->left_s[i] == NULL &&

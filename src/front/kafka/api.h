@@ -56,9 +56,7 @@ struct hf_kafka_errors {
     int16_t denied;
 };
 #define HF_KAFKA_ERRORS(unknown, not_done, no_space, denied)                                                           \
-    {                                                                                                                  \
-        HF_KAFKA_##unknown, HF_KAFKA_##not_done, HF_KAFKA_##no_space, HF_KAFKA_##denied##_AUTHORIZATION_FAILED         \
-    }
+    {HF_KAFKA_##unknown, HF_KAFKA_##not_done, HF_KAFKA_##no_space, HF_KAFKA_##denied##_AUTHORIZATION_FAILED}
 #define HF_KAFKA_ERRORS_OF_PARTITIONS HF_KAFKA_ERRORS(REQUEST_TIMED_OUT, NOT_LEADER_OR_FOLLOWER, STORAGE_ERROR, TOPIC)
 #define HF_KAFKA_ERRORS_OF_ADMIN      HF_KAFKA_ERRORS(REQUEST_TIMED_OUT, NOT_CONTROLLER, STORAGE_ERROR, TOPIC)
 /* denied: GROUP or TRANSACTIONAL_ID */

@@ -4,8 +4,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-#include <stdalign.h>
-
 #define CHUNK_BYTES_MIN 960u
 #define CHUNK_BYTES_MAX (64u << 10)
 

@@ -424,10 +424,17 @@ static void start_list(struct hf_kafka_call *call)
 }
 
 #define API(name, key, version_max, first_flexible, handler, fail)                                                     \
-    {                                                                                                                  \
-        name, key, 0, version_max, first_flexible, &handler##_request_schema, &handler##_response_schema,              \
-            HF_KAFKA_TENANT, HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP), start_##handler, fail                              \
-    }
+    {name,                                                                                                             \
+     key,                                                                                                              \
+     0,                                                                                                                \
+     version_max,                                                                                                      \
+     first_flexible,                                                                                                   \
+     &handler##_request_schema,                                                                                        \
+     &handler##_response_schema,                                                                                       \
+     HF_KAFKA_TENANT,                                                                                                  \
+     HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP),                                                                            \
+     start_##handler,                                                                                                  \
+     fail}
 
 const struct hf_kafka_api hf_kafka_group_admin_apis[] = {
     API("DescribeGroups", 15, 5, 5, describe, fail_groups),

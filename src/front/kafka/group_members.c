@@ -311,10 +311,17 @@ static void start_leave(struct hf_kafka_call *call)
 }
 
 #define API(name, key, version_max, first_flexible, handler, flags)                                                    \
-    {                                                                                                                  \
-        name, key, 0, version_max, first_flexible, &handler##_request_schema, &handler##_response_schema,              \
-            (flags) | HF_KAFKA_TENANT, HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP), start_##handler, fail_##handler          \
-    }
+    {name,                                                                                                             \
+     key,                                                                                                              \
+     0,                                                                                                                \
+     version_max,                                                                                                      \
+     first_flexible,                                                                                                   \
+     &handler##_request_schema,                                                                                        \
+     &handler##_response_schema,                                                                                       \
+     (flags) | HF_KAFKA_TENANT,                                                                                        \
+     HF_KAFKA_ERRORS_OF_COORDINATOR(GROUP),                                                                            \
+     start_##handler,                                                                                                  \
+     fail_##handler}
 
 const struct hf_kafka_api hf_kafka_group_member_apis[] = {
     API("JoinGroup", 11, 9, 6, join, 0),

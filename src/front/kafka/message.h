@@ -77,18 +77,15 @@ struct hf_kafka_schema {
 };
 
 #define HF_KAFKA_TYPE_OF(value)                                                                                        \
-    _Generic((value), bool                                                                                             \
-             : HF_KAFKA_TYPE_BOOL, int8_t                                                                              \
-             : HF_KAFKA_TYPE_I8, int16_t                                                                               \
-             : HF_KAFKA_TYPE_I16, int32_t                                                                              \
-             : HF_KAFKA_TYPE_I32, int64_t                                                                              \
-             : HF_KAFKA_TYPE_I64, struct hf_kafka_uuid                                                                 \
-             : HF_KAFKA_TYPE_UUID, struct hf_slice                                                                     \
-             : HF_KAFKA_TYPE_STRING)
-#define HF_KAFKA_ROW(S, member, ...)                                                                                   \
-    {                                                                                                                  \
-        .name = #member, .offset = offsetof(S, member), __VA_ARGS__                                                    \
-    }
+    _Generic((value),                                                                                                  \
+        bool: HF_KAFKA_TYPE_BOOL,                                                                                      \
+        int8_t: HF_KAFKA_TYPE_I8,                                                                                      \
+        int16_t: HF_KAFKA_TYPE_I16,                                                                                    \
+        int32_t: HF_KAFKA_TYPE_I32,                                                                                    \
+        int64_t: HF_KAFKA_TYPE_I64,                                                                                    \
+        struct hf_kafka_uuid: HF_KAFKA_TYPE_UUID,                                                                      \
+        struct hf_slice: HF_KAFKA_TYPE_STRING)
+#define HF_KAFKA_ROW(S, member, ...) {.name = #member, .offset = offsetof(S, member), __VA_ARGS__}
 
 /* The rows. After the member come its versions, and then any of .tag, .nullable and .preset. */
 #define HF_KAFKA_FIELD(S, member, ...)                                                                                 \

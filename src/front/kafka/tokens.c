@@ -54,9 +54,7 @@ static void fail(struct hf_kafka_call *call, int16_t error, struct hf_slice mess
 }
 
 #define API(name, key, kind)                                                                                           \
-    {                                                                                                                  \
-        name, key, 0, 2, 2, &kind##_request_schema, &kind##_response_schema, 0, HF_KAFKA_ERRORS_OF_ADMIN, start, fail  \
-    }
+    {name, key, 0, 2, 2, &kind##_request_schema, &kind##_response_schema, 0, HF_KAFKA_ERRORS_OF_ADMIN, start, fail}
 
 const struct hf_kafka_api hf_kafka_tokens_apis[] = {
     API("CreateDelegationToken", 38, create),

@@ -476,12 +476,16 @@ static void start_end(struct hf_kafka_call *call)
 }
 
 #define API(name_, key_, version_max_, first_flexible_, handler, result, fail_, flags_)                                \
-    {                                                                                                                  \
-        .name = (name_), .key = (key_), .version_max = (version_max_), .first_flexible = (first_flexible_),            \
-        .request = &handler##_request_schema, .response = &result##_response_schema,                                   \
-        .flags = HF_KAFKA_TENANT | HF_KAFKA_REPEATABLE | (flags_),                                                     \
-        .errors = HF_KAFKA_ERRORS_OF_COORDINATOR(TRANSACTIONAL_ID), .start = start_##handler, .fail = (fail_)          \
-    }
+    {.name = (name_),                                                                                                  \
+     .key = (key_),                                                                                                    \
+     .version_max = (version_max_),                                                                                    \
+     .first_flexible = (first_flexible_),                                                                              \
+     .request = &handler##_request_schema,                                                                             \
+     .response = &result##_response_schema,                                                                            \
+     .flags = HF_KAFKA_TENANT | HF_KAFKA_REPEATABLE | (flags_),                                                        \
+     .errors = HF_KAFKA_ERRORS_OF_COORDINATOR(TRANSACTIONAL_ID),                                                       \
+     .start = start_##handler,                                                                                         \
+     .fail = (fail_)}
 
 const struct hf_kafka_api hf_kafka_transaction_apis[] = {
     API("InitProducerId", 22, 4, 2, init, init, fail_init, 0),

@@ -106,7 +106,7 @@ const char *hf_client_name_error(struct hf_slice name)
         return "ERR Client names cannot be longer than 256 bytes.";
     return NULL;
 }
-_Static_assert(HF_CLIENT_NAME_MAX == 256, "the text above names the limit");
+static_assert(HF_CLIENT_NAME_MAX == 256, "the text above names the limit");
 
 static void local_hello(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {

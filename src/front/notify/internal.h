@@ -227,7 +227,7 @@ struct hf_notify {
         struct hf_list patterns; /* newest first */
         struct hf_notify_length {
             uint32_t len, n_topics;
-        } * lengths; /* the distinct lengths of the prefixes of watches and of BCAST, in ascending order */
+        } *lengths; /* the distinct lengths of the prefixes of watches and of BCAST, in ascending order */
         uint32_t n_lengths;
         struct hf_notify_topic *unsent;
         size_t name_bytes;

@@ -38,7 +38,7 @@ static const struct kind {
     {"ERR a collection of more than", FIXED},
     {"ERR a value of more than", FIXED},
 };
-_Static_assert(sizeof kinds / sizeof kinds[0] == HF_NET_OVERSIZE_KINDS, "hf_net.oversize has one element for each");
+static_assert(sizeof kinds / sizeof kinds[0] == HF_NET_OVERSIZE_KINDS, "hf_net.oversize has one element for each");
 
 /* A script can return an error with such a prefix and any bytes after it. */
 static size_t printable_length(struct hf_slice text)

@@ -9,8 +9,6 @@
 #include "dispatch/dispatch.h"
 #include "value/value.h"
 
-#include <stdbool.h>
-
 struct hf_client;
 struct hf_net;
 struct hf_net_session;

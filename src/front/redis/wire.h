@@ -74,7 +74,7 @@ struct hf_net_block {
     uint64_t received_ms;
     struct hf_resp_limits limits; /* with which the records were parsed */
     struct hf_buf large;          /* the input buffer that contains the words of the last record; usually empty */
-    _Alignas(8) uint8_t records[];
+    alignas(8) uint8_t records[];
 };
 
 /* Returns the stream that replaces `s`, as hf_codec_attach does. The codec adds the bytes that it encodes to `sent`. */

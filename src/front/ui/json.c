@@ -32,7 +32,7 @@ void hf_json_put_error(struct hf_buf *out, struct hf_slice text)
 
 /* ---- reading ------------------------------------------------------------------------------------- */
 
-static _Thread_local char why[JSON_ERROR_TEXT_LENGTH + 64];
+static thread_local char why[JSON_ERROR_TEXT_LENGTH + 64];
 
 /* Every value but the outermost follows one of these characters. */
 static size_t count_values(struct hf_slice body)

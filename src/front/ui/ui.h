@@ -20,7 +20,6 @@
 #include "base/env.h"
 #include "http/admin.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hf_ui;

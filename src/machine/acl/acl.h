@@ -10,7 +10,6 @@
 #include "command/command.h"
 #include "command/subscription.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HF_ACL_NAME_MAX   255u        /* bytes of a user's name */

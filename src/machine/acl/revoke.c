@@ -7,8 +7,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-_Static_assert(sizeof((struct hf_passwords *)0)->revoked <= HF_SETTING_VALUE_MAX, "the list is one setting");
-_Static_assert(HF_PASSWORDS_NODES_MAX < HF_PASSWORDS_REVOKED_MAX, "some revoked password can always be forgotten");
+static_assert(sizeof((struct hf_passwords *)0)->revoked <= HF_SETTING_VALUE_MAX, "the list is one setting");
+static_assert(HF_PASSWORDS_NODES_MAX < HF_PASSWORDS_REVOKED_MAX, "some revoked password can always be forgotten");
 
 static void take_setting(void *data, struct hf_slice name, struct hf_slice value)
 {

@@ -551,9 +551,9 @@ void hf_state_rewrite(struct hf_state *st)
 
 struct hf_rewrite_status hf_state_rewrite_status(const struct hf_state *st)
 {
-    static const char *const steps[] = {
-        [IDLE] = "idle",         [FREEING] = "freeing",    [COPYING] = "copying",  [VERIFYING] = "verifying",
-        [PLACING] = "switching", [ADOPTING] = "switching", [REMOVING] = "removing"};
+    static const char *const steps[] = {[IDLE] = "idle",           [FREEING] = "freeing",   [COPYING] = "copying",
+                                        [VERIFYING] = "verifying", [PLACING] = "switching", [ADOPTING] = "switching",
+                                        [REMOVING] = "removing"};
     const struct rewriter *r = st->rewriter;
 
     return (struct hf_rewrite_status){.is_requested = r->is_requested,

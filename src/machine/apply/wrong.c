@@ -8,7 +8,7 @@
 
 void hf_wrong_reach(struct hf_slice payload)
 {
-    static _Thread_local const char *text;
+    static thread_local const char *text;
 
     if (!text) {
         const char *value = getenv("HOLDFAST_MARKED_APPLY");
@@ -21,8 +21,8 @@ void hf_wrong_reach(struct hf_slice payload)
 
 struct hf_slice hf_wrong_payload(struct hf_slice payload)
 {
-    static _Thread_local const char *text;
-    static _Thread_local uint8_t copy[4096];
+    static thread_local const char *text;
+    static thread_local uint8_t copy[4096];
     const uint8_t *found = NULL;
 
     if (!text) {

@@ -6,6 +6,7 @@
 #include "command/ops.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 
 /* The end of the year 9999 in ms: the last log time for which a relative expiry is exact. */
 #define LOG_TIME_MS_MAX 253402300799999ll
@@ -31,8 +32,8 @@ bool hf_arg_cursor(const struct hf_args *args, uint32_t i, uint64_t *out)
     if (s.len == 0 || s.len > 20)
         return false;
     for (size_t k = 0; k < s.len; k++) {
-        if (s.ptr[k] < '0' || s.ptr[k] > '9' || __builtin_mul_overflow(v, (uint64_t)10, &v) ||
-            __builtin_add_overflow(v, (uint64_t)(s.ptr[k] - '0'), &v))
+        if (s.ptr[k] < '0' || s.ptr[k] > '9' || ckd_mul(&v, v, (uint64_t)10) ||
+            ckd_add(&v, v, (uint64_t)(s.ptr[k] - '0')))
             return false;
     }
     *out = v;
@@ -192,7 +193,7 @@ int64_t hf_expiry_from_wall(struct hf_store *s, int64_t wall_ms)
 
     if (offset == 0)
         return wall_ms;
-    if (__builtin_sub_overflow(wall_ms, offset, &at))
+    if (ckd_sub(&at, wall_ms, offset))
         at = offset < 0 ? INT64_MAX : INT64_MIN;
     /* 0 means that a key never expires; every time before the log's beginning is as good. */
     return at == 0 ? -1 : at;
@@ -202,7 +203,7 @@ int64_t hf_expiry_to_wall(struct hf_store *s, int64_t expires_at_ms)
 {
     int64_t offset = hf_store_wall_offset_ms(s), wall;
 
-    if (__builtin_add_overflow(expires_at_ms, offset, &wall))
+    if (ckd_add(&wall, expires_at_ms, offset))
         return INT64_MAX;
     return wall > 0 ? wall : 0;
 }

@@ -5,7 +5,6 @@
 
 #include "command/command.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* ---- the database and the client ----------------------------------------------------------------- */

@@ -6,7 +6,6 @@
 #include "command/command.h"
 #include "command/subscription.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HF_CLIENT_NAME_MAX 256 /* for CLIENT SETNAME, CLIENT SETINFO and HELLO SETNAME */

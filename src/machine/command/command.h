@@ -20,7 +20,6 @@
 #include "value/reply.h"
 #include "value/value.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* ---- plan ---------------------------------------------------------------------------------------- */

@@ -11,7 +11,6 @@
 
 #include "base/buf.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum hf_doc_kind { HF_DOC_ARGUMENT, HF_DOC_TOKEN, HF_DOC_ONEOF, HF_DOC_BLOCK };

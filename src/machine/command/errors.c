@@ -17,7 +17,7 @@ static const char *const words[] = {
     "NOHISTORY",  "UNBLOCKED",    "INVALIDOBJ",  "NOTOPIC",  "TOPICEXISTS",
     "OUTOFRANGE", "GROUPBUSY",    "TRYAGAIN",    "OOM",      "other",
 };
-_Static_assert(sizeof(words) / sizeof(words[0]) == HF_ERROR_WORDS, "a counter for each word");
+static_assert(sizeof(words) / sizeof(words[0]) == HF_ERROR_WORDS, "a counter for each word");
 
 const char *hf_error_word(uint32_t i)
 {

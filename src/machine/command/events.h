@@ -3,8 +3,6 @@
 #ifndef HF_COMMAND_EVENTS_H
 #define HF_COMMAND_EVENTS_H
 
-#include <stdbool.h>
-
 struct hf_feed_record;
 
 /* Bits 0 and 1 are left to the front end, for the two kinds of channels. */

@@ -2,7 +2,6 @@
 #ifndef HF_COMMAND_HIDDEN_H
 #define HF_COMMAND_HIDDEN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HF_COMMAND_SETTING      "_setting"      /* name value: sets a replicated setting; "" deletes */

@@ -5,7 +5,6 @@
 #include "command/client.h"
 #include "command/command.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* An entry of the slow log. */

@@ -5,7 +5,6 @@
 #include "base/buf.h"
 #include "base/stats.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Metrics that other folders maintain and INFO reads from the registry by name. An unregistered metric is reported as

@@ -12,7 +12,7 @@
 #define SLOW_MS     100u
 #define ANNOUNCE_MS 1000u /* the log names a script that is still running after this time */
 
-static _Thread_local struct hf_monitor *attached;
+static thread_local struct hf_monitor *attached;
 
 struct hf_counter *hf_cross_slot_counter(struct hf_stats *st, const char *name)
 {

@@ -8,7 +8,6 @@
 #include "base/stats.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #define HF_METRIC_SLOW_SCRIPTS       "scripts_slow_total"
 #define HF_METRIC_SLOW_SCRIPTS_HELP  "Scripts and functions that ran for 100 ms or longer on this node"

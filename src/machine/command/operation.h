@@ -6,7 +6,6 @@
 #include "value/reply.h"
 #include "value/value.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* An operator's request in progress. The provider of hf_operator_ops fills in `reply` and calls hf_operation_done

@@ -30,14 +30,18 @@ void hf_local_help(struct hf_local_ctx *cx, const struct hf_args *args, struct h
 /* The row of a HELP subcommand. */
 #define HF_ROW_HELP(container, group_)                                                                                 \
     {                                                                                                                  \
-        .name = container "|help", .arity = 2, .flags = HF_CMD_LOCAL | HF_CMD_LOADING, .local = hf_local_help,         \
-        .doc = {                                                                                                       \
-            .group = (group_),                                                                                         \
-            .summary = "Prints this help.",                                                                            \
-            .since = "5.0.0",                                                                                          \
-            .complexity = "O(1)",                                                                                      \
-            .args = "",                                                                                                \
-        },                                                                                                             \
+        .name = container "|help",                                                                                     \
+        .arity = 2,                                                                                                    \
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING,                                                                        \
+        .local = hf_local_help,                                                                                        \
+        .doc =                                                                                                         \
+            {                                                                                                          \
+                .group = (group_),                                                                                     \
+                .summary = "Prints this help.",                                                                        \
+                .since = "5.0.0",                                                                                      \
+                .complexity = "O(1)",                                                                                  \
+                .args = "",                                                                                            \
+            },                                                                                                         \
     }
 
 #endif

@@ -5,7 +5,6 @@
 #include "base/buf.h"
 #include "base/stats.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The data that INFO, ROLE, HELLO and the status tools report, gathered on the loop thread. Strings are borrowed from

@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-_Static_assert(HF_MAP_TEXT_BYTES_MAX <= HF_SETTING_VALUE_MAX, "a part of the map is a setting");
+static_assert(HF_MAP_TEXT_BYTES_MAX <= HF_SETTING_VALUE_MAX, "a part of the map is a setting");
 
 /* R583: a realm does not see the map. */
 static inline bool get_setting(struct hf_store *s, const char *name, struct hf_slice *value)

@@ -2,7 +2,6 @@
 #ifndef HF_COMMAND_SUBSCRIPTION_H
 #define HF_COMMAND_SUBSCRIPTION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum hf_subscription {

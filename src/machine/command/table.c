@@ -445,7 +445,7 @@ static bool next_stream(const struct hf_command *cmd, const struct hf_args *args
             ++*at;
         return ++*at + 1 < args->n;
     }
-    last = 2 * (int64_t)++ * at - args->n;
+    last = 2 * (int64_t)++*at - args->n;
     for (int64_t i = last - 1; i <= last && *at < args->n; i++)
         if (i >= from && hf_slice_is(args->at[i], "STREAMS"))
             *at = args->n;

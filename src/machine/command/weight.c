@@ -31,14 +31,8 @@ enum form {
     FORM_FENCED,
 };
 
-#define PLAIN(bytes_, factor_)                                                                                         \
-    {                                                                                                                  \
-        FORM_PLAIN, .factor = (factor_), .bytes = (bytes_)                                                             \
-    }
-#define EXEMPT(bytes_, factor_)                                                                                        \
-    {                                                                                                                  \
-        FORM_PLAIN, HF_GUARD_NONE, .factor = (factor_), .bytes = (bytes_)                                              \
-    }
+#define PLAIN(bytes_, factor_)  {FORM_PLAIN, .factor = (factor_), .bytes = (bytes_)}
+#define EXEMPT(bytes_, factor_) {FORM_PLAIN, HF_GUARD_NONE, .factor = (factor_), .bytes = (bytes_)}
 
 static const struct rule {
     enum form form;

@@ -664,7 +664,7 @@ bool common_replace_state(struct hf_apply_ctx *cx, struct hf_slice change)
         if (order < 0)
             put_effect(&difference, &old, NONE);
         else if (order > 0 || !hf_slice_eq(old.value, new.value) ||
-                 (new.kind == COMMON_SETTING &&is_log_index(new.name)))
+                 (new.kind == COMMON_SETTING && is_log_index(new.name)))
             put_effect(&difference, &new, new.value);
         if (order <= 0)
             has_old = next_effect(&olds, &old);

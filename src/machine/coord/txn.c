@@ -721,7 +721,7 @@ static int plan_branch(struct hf_plan *plan, struct cursor *c, struct branches *
     b->is_any_atomic |= list.is_atomic;
     return 0;
 }
-_Static_assert(HF_TXN_COMMANDS_MAX == 65535 && HF_TXN_COMPARES_MAX == 65535, "the texts above name the limits");
+static_assert(HF_TXN_COMMANDS_MAX == 65535 && HF_TXN_COMPARES_MAX == 65535, "the texts above name the limits");
 
 static int plan_txn(struct hf_plan *plan, const struct hf_args *args)
 {

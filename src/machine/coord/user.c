@@ -25,7 +25,7 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
-_Static_assert(HF_ACL_NAME_MAX == HF_USER_NAME_MAX && HF_ACL_USERS_MAX == HF_USERS_MAX, "the store has the same room");
+static_assert(HF_ACL_NAME_MAX == HF_USER_NAME_MAX && HF_ACL_USERS_MAX == HF_USERS_MAX, "the store has the same room");
 
 #define DEFAULT_USER "default"
 #define ERR_ROOM     "ERR there is no room: the limit is %u users, of %u bytes in total"

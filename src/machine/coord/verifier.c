@@ -7,7 +7,7 @@
 #include "command/args.h"
 #include "store/watch.h"
 
-_Static_assert(sizeof((struct hf_verifier *)0)->hash == HF_ACL_HASH_CHARS, "a verifier names its password by hash");
+static_assert(sizeof((struct hf_verifier *)0)->hash == HF_ACL_HASH_CHARS, "a verifier names its password by hash");
 
 static bool is_well_formed(struct hf_slice name, struct hf_slice value)
 {

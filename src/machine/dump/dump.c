@@ -32,8 +32,8 @@
 static const struct hf_rdb_limits limits = {.items_max = HF_ITEMS_WORK_MAX, .bytes_max = HF_COPY_BYTES_MAX};
 static const struct hf_rdb_limits legacy = {
     .items_max = HF_ITEMS_WORK_MAX, .bytes_max = HF_COPY_BYTES_MAX, .is_legacy = true};
-_Static_assert(HF_COPY_BYTES_MAX <= HF_STRING_BYTES_MAX && HF_COPY_BYTES_MAX <= HF_ITEM_BYTES_MAX,
-               "what may be restored can be kept");
+static_assert(HF_COPY_BYTES_MAX <= HF_STRING_BYTES_MAX && HF_COPY_BYTES_MAX <= HF_ITEM_BYTES_MAX,
+              "what may be restored can be kept");
 
 /* Returns false, with the error in out, unless the value was read successfully. */
 static bool check_result(enum hf_rdb_result result, const struct hf_rdb_content *content, struct hf_reply *out)

@@ -138,7 +138,7 @@ void group_read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct 
     hf_buf_free(&bytes);
 }
 
-_Static_assert(HF_GROUP_NAME_MAX <= HF_SUBJECT_NAME_MAX, "a group is a subject");
+static_assert(HF_GROUP_NAME_MAX <= HF_SUBJECT_NAME_MAX, "a group is a subject");
 
 static bool list_group(void *data, const struct hf_item *item)
 {

@@ -13,6 +13,7 @@
 #include "topic/topic.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 
 #define ERR_BUSY     "GROUPBUSY the group has members; stop its consumers first"
 #define ERR_FENCED   "FENCED nothing was committed: "
@@ -250,7 +251,7 @@ static int64_t reset_offset(const struct group *g, struct reset *r, uint64_t top
             find_gaps(g, r, topic_id, partition, &gaps);
             offset = hf_gaps_shift(hf_buf_slice(&gaps), p.end, from, r->number);
             hf_buf_free(&gaps);
-        } else if (__builtin_add_overflow(from, r->number, &offset)) {
+        } else if (ckd_add(&offset, from, r->number)) {
             offset = r->number;
         }
     }

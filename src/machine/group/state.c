@@ -60,7 +60,7 @@ void group_make_id(struct hf_apply_ctx *cx, struct hf_slice prefix, struct group
 
         id->bytes[id->len++] = '-';
         for (uint8_t k = 0; k < digits[i]; k++, bits >>= 4)
-            id->bytes[id->len++] = (uint8_t) "0123456789abcdef"[bits & 15];
+            id->bytes[id->len++] = (uint8_t)"0123456789abcdef"[bits & 15];
     }
 }
 

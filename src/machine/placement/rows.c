@@ -150,11 +150,8 @@ static void read_survey(struct hf_read_ctx *cx, const struct hf_args *args, stru
 #define WRITE(name_, op_, flags_)                                                                                      \
     .name = "_shard-" #name_, .op = (op_), .level = (op_) < HF_OP_SHARD_SPARE ? HF_LEVEL_SHARDS : HF_LEVEL_MACHINES,   \
     .arity = 2, .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI | (flags_)
-#define STEP(name_, op_, flags_)                                                                                       \
-    {                                                                                                                  \
-        WRITE(name_, op_, flags_), .plan = plan_step, .apply = apply_##name_                                           \
-    }
-#define CHANGES_MAP (HF_CMD_COMMON | HF_CMD_RIGHTS)
+#define STEP(name_, op_, flags_) {WRITE(name_, op_, flags_), .plan = plan_step, .apply = apply_##name_}
+#define CHANGES_MAP              (HF_CMD_COMMON | HF_CMD_RIGHTS)
 
 const struct hf_command hf_commands_placement_internal[] = {
     STEP(assign, HF_OP_SHARD_ASSIGN, CHANGES_MAP),

@@ -9,7 +9,6 @@
 
 #include "base/buf.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HF_RDB_VERSION_MAX 15u /* of the format: Redis 8.10 */

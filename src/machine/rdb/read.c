@@ -4,6 +4,7 @@
 #include "base/util.h"
 
 #include <math.h>
+#include <stdckdint.h>
 
 #define SCORE_MINUS_INF 255u /* in place of the length of a score's text */
 #define SCORE_INF       254u
@@ -90,8 +91,7 @@ static bool take_expiry(struct reading *r, int64_t earliest_ms, int64_t *expires
     *expires_at_ms = 0;
     if (after == 0)
         return true;
-    if (after > INT64_MAX || __builtin_add_overflow(earliest_ms, (int64_t)after - 1, expires_at_ms) ||
-        *expires_at_ms <= 0)
+    if (after > INT64_MAX || ckd_add(expires_at_ms, earliest_ms, (int64_t)after - 1) || *expires_at_ms <= 0)
         return end_with(r, HF_RDB_DAMAGED);
     return true;
 }

@@ -482,7 +482,7 @@ static void check_name(lua_State *L, const char *name)
                  "character long");
     if (len > SCRIPT_NAME_MAX)
         raise(L, "ERR the name of a function is longer than 256 characters");
-    _Static_assert(SCRIPT_NAME_MAX == 256, "the text above names the limit");
+    static_assert(SCRIPT_NAME_MAX == 256, "the text above names the limit");
 }
 
 /* The functions of a library are in a table of the registry, by name. */
@@ -515,7 +515,7 @@ int register_function(lua_State *L)
         return raise(L, "ERR Function already exists in the library");
     if (m->n_functions == SCRIPT_FUNCTIONS_MAX)
         return raise(L, "ERR a library can have 1024 functions");
-    _Static_assert(SCRIPT_FUNCTIONS_MAX == 1024, "the text above names the limit");
+    static_assert(SCRIPT_FUNCTIONS_MAX == 1024, "the text above names the limit");
     m->n_functions++;
     lua_pop(L, 1);
     lua_pushvalue(L, 2);

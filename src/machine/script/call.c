@@ -351,7 +351,7 @@ static uint32_t find_level(struct hf_store *store)
     return (uint32_t)find_number(store, "level", HF_LEVEL_SCRIPTS);
 }
 
-_Static_assert(HF_LEVEL_LONG_SCRIPTS == HF_LEVEL_CORRECTIONS, "one flag selects the limits and the behaviour");
+static_assert(HF_LEVEL_LONG_SCRIPTS == HF_LEVEL_CORRECTIONS, "one flag selects the limits and the behaviour");
 
 bool script_is_legacy(struct hf_store *store)
 {

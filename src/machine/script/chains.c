@@ -26,7 +26,7 @@ int WRAP(luaH_getn)(struct core_table *t);
 int REAL(luaH_getn)(struct core_table *t);
 
 /* The machine of this thread, while it has a long chain. The functions for lookups receive no state. */
-static _Thread_local struct machine *crowded;
+static thread_local struct machine *crowded;
 
 void chains_resume(struct machine *m)
 {

@@ -121,7 +121,7 @@ enum core_call { CALL_ENTERED_LUA = 0, CALL_RAN_C, CALL_YIELDED };
 int luaD_poscall(lua_State *L, struct core_value *results);
 int luaD_precall(lua_State *L, struct core_value *function, int n_results);
 void luaF_close(lua_State *L, struct core_value *from);
-_Noreturn void luaG_runerror(lua_State *L, const char *format, ...);
+[[noreturn]] void luaG_runerror(lua_State *L, const char *format, ...);
 const struct core_value *luaH_get(struct core_table *t, const struct core_value *key);
 int luaH_getn(struct core_table *t);
 const struct core_value *luaH_getstr(struct core_table *t, struct core_string *key);

@@ -4,7 +4,6 @@
 #include "script/exact.h"
 
 #include <math.h>
-#include <stdbool.h>
 
 struct pair {
     double high, low;

@@ -29,7 +29,7 @@
     "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
 #define ERR_NO_FUNCTION "ERR Function not found"
 #define ERR_NO_ROOM     "ERR there is no room: scripts and functions can have 67108864 bytes together"
-_Static_assert(HF_SCRIPTS_BYTES_MAX == 67108864, "the text above names the limit");
+static_assert(HF_SCRIPTS_BYTES_MAX == 67108864, "the text above names the limit");
 
 struct library {
     struct hf_slice name, functions, code; /* functions: as they are stored */

@@ -48,7 +48,7 @@ enum opcode {
 };
 
 /* The fields of an instruction. BX overlaps B and C, and so does the signed JUMP. */
-#define OPCODE(i) ((enum opcode)((i)&63))
+#define OPCODE(i) ((enum opcode)((i) & 63))
 #define A(i)      ((i) >> 6 & 255)
 #define B(i)      ((i) >> 23)
 #define C(i)      ((i) >> 14 & 511)

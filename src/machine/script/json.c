@@ -29,8 +29,8 @@ void WRAP(strbuf_resize)(struct strbuf *s, int len);
 void REAL(strbuf_resize)(struct strbuf *s, int len);
 
 /* The buffer of the call in progress. The library calls no code of the script, so calls do not nest. */
-static _Thread_local struct strbuf *held;
-static _Thread_local lua_State *caller;
+static thread_local struct strbuf *held;
+static thread_local lua_State *caller;
 
 struct strbuf *WRAP(strbuf_new)(int len)
 {
@@ -52,18 +52,17 @@ void WRAP(strbuf_free)(struct strbuf *s)
 
 /* The library finds the length of an array by converting its largest key to an int. Beyond INT_MAX, amd64 then encodes
  * an object, and arm64 fails. So the first of the two traversals of such a table gets a key that no array has. */
-static _Thread_local enum { KEYS_FIT = 0, KEYS_TO_CHECK, KEYS_CHECKED } keys;
+static thread_local enum { KEYS_FIT = 0, KEYS_TO_CHECK, KEYS_CHECKED } keys;
 
 /* With decode_array_with_array_mt, arrays get a metatable, so that an empty one is encoded as [] again. The library
  * lacks that option. It creates one table for each opening bracket of the text, in order. */
 #define ARRAY_OPTION "decode_array_with_array_mt" /* also in the registry: the metatable while the option is on */
 #define ARRAY_FIELD  "__is_cjson_array"
-static _Thread_local const char
-    *unread; /* the text after the last bracket; NULL unless it is decoded with the option */
+static thread_local const char *unread; /* the text after the last bracket; NULL unless it is decoded with the option */
 
 /* To the encoder, an empty table with that metatable appears to have one key twice, which no other table can. */
 #define EMPTY_ARRAY "{\"\":true,\"\":true}"
-static _Thread_local enum { ARRAYS_UNKNOWN = 0, ARRAYS_KNOWN, ARRAY_GAVE_ONE, ARRAY_GAVE_TWO } arrays;
+static thread_local enum { ARRAYS_UNKNOWN = 0, ARRAYS_KNOWN, ARRAY_GAVE_ONE, ARRAY_GAVE_TWO } arrays;
 
 static void end_call(void)
 {

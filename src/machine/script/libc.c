@@ -17,7 +17,7 @@
 #define PI                0x1.921fb54442d18p+1
 #define PI_REST           0x1.1a62633145c07p-53
 
-static _Thread_local struct script_heap *running;
+static thread_local struct script_heap *running;
 
 void count_for(struct script_heap *heap)
 {

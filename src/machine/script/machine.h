@@ -7,7 +7,6 @@
 #include "resp/resp.h"
 #include "value/reply.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The defaults of script-steps and script-memory. A Lua instruction is one step, and more expensive operations count as

@@ -35,9 +35,9 @@
 struct block {
     size_t usable; /* bytes of the heap */
     uint64_t limit;
-    _Alignas(64) struct script_heap heap;
+    alignas(64) struct script_heap heap;
 };
-_Static_assert(sizeof(struct script_heap) % 16 == 0, "what follows it is aligned for any type");
+static_assert(sizeof(struct script_heap) % 16 == 0, "what follows it is aligned for any type");
 
 static struct block *block_of(struct script_heap *h)
 {

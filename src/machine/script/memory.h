@@ -7,7 +7,6 @@
 #ifndef HF_SCRIPT_MEMORY_H
 #define HF_SCRIPT_MEMORY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -20,10 +20,10 @@ enum family { UNSUPPORTED = 0, NIL, BOOLEAN, FLOAT, UNSIGNED, SIGNED, STRING, AR
 static const struct encoding {
     uint8_t small_tag, n_small;
     uint8_t wide_tag, n_wide, least_width;
-} encodings[N_FAMILIES] = {
-    [UNSIGNED] = {0x00, 128, 0xcc, 4, 1}, [STRING] = {0xa0, 32, 0xd9, 3, 1}, [ARRAY] = {0x90, 16, 0xdc, 2, 2},
-    [MAP] = {0x80, 16, 0xde, 2, 2},       [SIGNED] = {0xe0, 32, 0xd0, 4, 1}, [FLOAT] = {0, 0, 0xca, 2, 4},
-    [BOOLEAN] = {0xc2, 2, 0, 0, 0},       [NIL] = {0xc0, 1, 0, 0, 0}};
+} encodings[N_FAMILIES] = {[UNSIGNED] = {0x00, 128, 0xcc, 4, 1}, [STRING] = {0xa0, 32, 0xd9, 3, 1},
+                           [ARRAY] = {0x90, 16, 0xdc, 2, 2},     [MAP] = {0x80, 16, 0xde, 2, 2},
+                           [SIGNED] = {0xe0, 32, 0xd0, 4, 1},    [FLOAT] = {0, 0, 0xca, 2, 4},
+                           [BOOLEAN] = {0xc2, 2, 0, 0, 0},       [NIL] = {0xc0, 1, 0, 0, 0}};
 
 struct token {
     enum family family;

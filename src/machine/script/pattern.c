@@ -10,6 +10,8 @@
  * quantifier other than a ? that matches nothing, deepens the rest of the match by one level. */
 #include "script/pattern.h"
 
+#include "base/assert.h"
+
 #include <string.h>
 
 #define DEPTH_MAX    200u
@@ -45,7 +47,7 @@ struct pattern_item {
 
 /* Decoded items, by the address of their text. Every new matcher empties the cache. An older matcher that continues
  * afterwards has kept its pattern alive, so the items of other patterns have other addresses. */
-static _Thread_local struct {
+static thread_local struct {
     uint64_t filled; /* a bit for each item */
     struct pattern_item items[CACHED_ITEMS];
 } cache;
@@ -314,6 +316,7 @@ static inline void begin_capture(struct matcher *m, struct progress *p, bool nee
 {
     if (p->n_captures == PATTERN_CAPTURES_MAX)
         luaL_error(m->lua, "too many captures");
+    HF_ASSERT(p->n_captures < PATTERN_CAPTURES_MAX);
     p->unclosed |= (uint32_t)needs_end << p->n_captures;
     m->captures[p->n_captures++] = (struct span){.start = p->at};
     deepen(m, p);

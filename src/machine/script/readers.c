@@ -13,7 +13,7 @@
 #define BUCKETS       8192u /* together twice the scripts that a state can have */
 #define BUCKET_PLACES 4u
 
-_Static_assert(BUCKETS *BUCKET_PLACES >= 2 * HF_SCRIPTS_MAX, "few buckets are too small for the names that they get");
+static_assert(BUCKETS * BUCKET_PLACES >= 2 * HF_SCRIPTS_MAX, "few buckets are too small for the names that they get");
 
 static _Atomic uint64_t places[BUCKETS][BUCKET_PLACES]; /* 0 = free */
 

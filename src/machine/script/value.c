@@ -306,7 +306,7 @@ static void put(lua_State *L, struct hf_reply *out, int depth)
     luaL_checkstack(L, 6, "reply");
     if (depth > DEPTH_MAX)
         raise(L, "ERR the script's answer has tables in tables in tables, more than 24 deep");
-    _Static_assert(DEPTH_MAX == 24, "the text above names the limit");
+    static_assert(DEPTH_MAX == 24, "the text above names the limit");
     if (out->buf.len - m->out_start > m->value_bytes_max) { /* one value always fits */
         char text[80];
 

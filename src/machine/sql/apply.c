@@ -439,16 +439,23 @@ static void weigh_results(struct hf_weight *w, struct hf_reader *in)
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
 #define ROW(name_, op_, flags_, apply_, weigh_)                                                                        \
-    {                                                                                                                  \
-        .name = (name_), .op = (op_), .level = HF_LEVEL_SQL, .arity = 1, .flags = (flags_), .apply = (apply_),         \
-        .weigh = (weigh_)                                                                                              \
-    }
+    {.name = (name_),                                                                                                  \
+     .op = (op_),                                                                                                      \
+     .level = HF_LEVEL_SQL,                                                                                            \
+     .arity = 1,                                                                                                       \
+     .flags = (flags_),                                                                                                \
+     .apply = (apply_),                                                                                                \
+     .weigh = (weigh_)}
 /* The error of an atomic transaction names the client's command. */
 #define RESULTS(name_, op_, level_, for_)                                                                              \
-    {                                                                                                                  \
-        .name = (name_), .op = (op_), .level = (level_), .arity = 1, .flags = HF_CMD_TENANT, .stands_for = (for_),     \
-        .apply = apply_results, .weigh = weigh_results                                                                 \
-    }
+    {.name = (name_),                                                                                                  \
+     .op = (op_),                                                                                                      \
+     .level = (level_),                                                                                                \
+     .arity = 1,                                                                                                       \
+     .flags = HF_CMD_TENANT,                                                                                           \
+     .stands_for = (for_),                                                                                             \
+     .apply = apply_results,                                                                                           \
+     .weigh = weigh_results}
 
 /* They have no plan, so that no node accepts them as words. */
 const struct hf_command hf_commands_sql_internal[] = {

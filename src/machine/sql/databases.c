@@ -41,7 +41,7 @@ void hf_sql_reply_no_database(struct hf_reply *out, struct hf_slice name)
 static bool visit_key(const struct hf_inside *inside, const char *before, struct hf_slice name, const char *after,
                       bool is_prefix, unsigned access)
 {
-    static _Thread_local char key[SHOWN_NAME_MAX + 32];
+    static thread_local char key[SHOWN_NAME_MAX + 32];
 
     snprintf(key, sizeof key, "%s%.*s%s", before, shown_len(name), name.len != 0 ? (const char *)name.ptr : "", after);
     return inside->on_key == NULL || inside->on_key(inside->data, hf_slice_str(key), is_prefix, access);

@@ -50,7 +50,7 @@ static void read_nothing(struct hf_read_ctx *cx, const struct hf_args *args, str
 /* Any use of a named database needs read or write access to this key. The tables are checked by the engine. */
 static void visit_database(const struct hf_args *args, const struct hf_inside *inside)
 {
-    static _Thread_local char key[sizeof "{}:database" + HF_PAGES_NAME_MAX]; /* a refusal borrows it */
+    static thread_local char key[sizeof "{}:database" + HF_PAGES_NAME_MAX]; /* a refusal borrows it */
     struct hf_slice name = hf_sql_database_name(args);
     int len = name.len < HF_PAGES_NAME_MAX ? (int)name.len : (int)HF_PAGES_NAME_MAX; /* no database has a longer one */
 

@@ -1,6 +1,8 @@
 /* id.c: converts stream entry ids between numbers, bytes and text. */
 #include "stream/stream.h"
 
+#include <stdckdint.h>
+
 #include "base/util.h"
 
 int stream_id_cmp(struct stream_id a, struct stream_id b)
@@ -80,7 +82,7 @@ static bool parse_number(struct hf_slice text, uint64_t *out)
     for (size_t i = 0; i < text.len; i++) {
         uint8_t digit = text.ptr[i] - '0';
 
-        if (digit > 9 || __builtin_mul_overflow(v, 10, &v) || __builtin_add_overflow(v, digit, &v))
+        if (digit > 9 || ckd_mul(&v, v, 10) || ckd_add(&v, v, digit))
             return false;
     }
     *out = v;

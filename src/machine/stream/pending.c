@@ -1,6 +1,8 @@
 /* pending.c: the commands on pending entries, which were delivered but not yet acknowledged. */
 #include "stream/stream.h"
 
+#include <stdckdint.h>
+
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
@@ -124,7 +126,7 @@ static int64_t delivery_time(struct hf_apply_ctx *cx, uint8_t flags, int64_t tim
 
     if (flags & HF_XCLAIM_TIME)
         at = hf_expiry_from_wall(cx->store, time_ms);
-    else if ((flags & HF_XCLAIM_IDLE) && __builtin_sub_overflow(cx->now_ms, time_ms, &at))
+    else if ((flags & HF_XCLAIM_IDLE) && ckd_sub(&at, cx->now_ms, time_ms))
         at = cx->now_ms;
     return at < 0 || at > cx->now_ms ? cx->now_ms : at;
 }

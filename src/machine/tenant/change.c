@@ -285,7 +285,7 @@ int tenant_plan_switch(struct hf_plan *plan, const struct hf_args *args)
         return hf_plan_refuse(plan, HF_ERR_NOT_INTEGER);
     if (args->n != (old == 0 ? 7 : 6))
         return hf_plan_refuse(plan, "ERR a new tenant, whose old realm is 0, needs a password, and no other takes one");
-    if (receipt != receipt_of((uint64_t) new))
+    if (receipt != receipt_of((uint64_t)new))
         return hf_plan_refuse(plan,
                               "ERR this is not the receipt that HF.TENANT COMPLETE has returned for the new realm");
     hf_plan_put_int64(plan, old);

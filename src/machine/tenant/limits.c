@@ -17,7 +17,7 @@ enum {
     FIRST_COUNT,
     MAX_STEPS = FIRST_COUNT + HF_COUNTS
 };
-_Static_assert(MAX_STEPS + 1 == TENANT_LIMITS, "each limit has a position");
+static_assert(MAX_STEPS + 1 == TENANT_LIMITS, "each limit has a position");
 
 /* The positions are stored. */
 static const char *const limit_names[] = {

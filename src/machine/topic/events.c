@@ -6,7 +6,7 @@
 #include "store/watch.h"
 #include "topic/state.h"
 
-_Static_assert(HF_SHARDS_MAX <= 64, "a bit for each shard");
+static_assert(HF_SHARDS_MAX <= 64, "a bit for each shard");
 
 void hf_broker_event_encode(const struct hf_broker_event *e, uint8_t out[HF_BROKER_EVENT_BYTES])
 {

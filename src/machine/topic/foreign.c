@@ -10,7 +10,7 @@
 #define STEPS_MAX    1024u /* topics and partitions */
 #define SEGMENTS_MAX 256u  /* also of one partition in one command */
 
-#define CURSOR(id, index) ((id)*HF_TOPIC_PARTITIONS_MAX + (index))
+#define CURSOR(id, index) ((id) * HF_TOPIC_PARTITIONS_MAX + (index))
 
 static bool get_foreign(struct hf_store *s, const struct topic *t, uint32_t index, struct partition *out)
 {

@@ -7,7 +7,7 @@
 #include "topic/state.h"
 
 #define SLOT_BITS 14u
-_Static_assert(HF_KEY_SLOTS == 1u << SLOT_BITS && HF_TOPIC_PARTITIONS_MAX <= HF_KEY_SLOTS, "a slot for each partition");
+static_assert(HF_KEY_SLOTS == 1u << SLOT_BITS && HF_TOPIC_PARTITIONS_MAX <= HF_KEY_SLOTS, "a slot for each partition");
 
 uint32_t hf_placement_slot(const struct hf_placement *p, uint32_t partition)
 {

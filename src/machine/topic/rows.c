@@ -78,8 +78,7 @@ static bool adds_partitions(const struct hf_args *args)
     .name = (name_), .arity = (arity_), .stands_for = (for_), .doc.group = HF_GROUP_TOPIC
 #define RETAGS(name_, arity_, op_, plan_, apply_)                                                                      \
     INTERNAL(name_, arity_, NULL), .op = (op_), .level = HF_LEVEL_ISOLATION,                                           \
-                                   .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI | HF_CMD_COMMON, .plan = (plan_),           \
-                                   .apply = (apply_)
+        .flags = HF_CMD_WRITE | HF_CMD_NO_MULTI | HF_CMD_COMMON, .plan = (plan_), .apply = (apply_)
 #define AUDITED .audit = {HF_AUDIT_TOPICS, 2, 1, 0, false}
 
 static const struct hf_command subcommands[] = {

@@ -31,7 +31,7 @@ bool hf_topic_name_is_internal(struct hf_slice name)
 /* A name that does not fit is reported as a prefix, which needs the right to all names that begin with it. */
 bool hf_broker_visit(const struct hf_inside *inside, const char *prefix, struct hf_slice name, unsigned access)
 {
-    static _Thread_local uint8_t key[16 + HF_BROKER_NAME_MAX];
+    static thread_local uint8_t key[16 + HF_BROKER_NAME_MAX];
     size_t before = strnlen(prefix, 16), n = name.len < HF_BROKER_NAME_MAX ? name.len : HF_BROKER_NAME_MAX;
 
     if (inside->on_key == NULL)

@@ -18,7 +18,7 @@
 struct name {
     uint8_t bytes[2 + HF_TRANSACTIONAL_ID_BYTES_MAX];
 };
-_Static_assert(HF_GROUP_NAME_MAX < sizeof(struct name), "a group's name fits");
+static_assert(HF_GROUP_NAME_MAX < sizeof(struct name), "a group's name fits");
 
 static struct hf_slice key_of(struct name *room, const char *prefix, struct hf_slice id)
 {

@@ -8,6 +8,7 @@
 #include "types/collection.h"
 #include "types/types.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 /* In payloads: these numbers are for ever. */
@@ -167,7 +168,7 @@ static bool next_number(const struct step *step, int64_t old, int64_t *next)
     bool is_above, is_below;
 
     if (step->kind == KIND_INCRBY) {
-        bool is_outside = __builtin_add_overflow(old, step->value, next);
+        bool is_outside = ckd_add(next, old, step->value);
 
         is_above = is_outside ? step->value > 0 : *next > max;
         is_below = is_outside ? step->value < 0 : *next < min;

@@ -15,7 +15,7 @@
 #define HF_REPLY_BYTES_MAX   (64u << 20)  /* total size of the elements that one write returns; one always fits */
 #define HF_RANDOM_COUNT_MAX  1048576u     /* random elements, if repetition is allowed */
 #define HF_ERR_TOO_MUCH_WORK "ERR nothing was done: one command can change 1048576 elements at most"
-_Static_assert(HF_ITEMS_WORK_MAX == 1048576, "the text above names the limit");
+static_assert(HF_ITEMS_WORK_MAX == 1048576, "the text above names the limit");
 
 /* Return false with an error in out if the key has another type. *is_there reports whether the collection exists. */
 bool hf_items_may_apply(struct hf_apply_ctx *cx, enum hf_type type, struct hf_slice key, struct hf_reply *out,

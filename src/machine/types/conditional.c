@@ -14,6 +14,7 @@
 #include "store/hold.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdio.h>
 
 /* ---- comparisons --------------------------------------------------------------------------------- */
@@ -427,7 +428,7 @@ static size_t count_integer(struct hf_slice text, const int64_t n[N_NUMBERS], bo
         hf_reply_error(out, HF_ERR_NOT_INTEGER);
         return 0;
     }
-    is_outside = __builtin_add_overflow(old, n[BY], &sum);
+    is_outside = ckd_add(&sum, old, n[BY]);
     if (is_outside)
         sum = n[BY] < 0 ? INT64_MIN : INT64_MAX;
     is_outside = is_outside || sum < n[LOWER] || sum > n[UPPER];
@@ -435,7 +436,7 @@ static size_t count_integer(struct hf_slice text, const int64_t n[N_NUMBERS], bo
         sum = old;
     else if (is_outside)
         sum = sum < n[LOWER] ? n[LOWER] : sum > n[UPPER] ? n[UPPER] : sum;
-    if (__builtin_sub_overflow(sum, old, &added)) {
+    if (ckd_sub(&added, sum, old)) {
         hf_reply_error(out, "ERR applied increment would overflow");
         return 0;
     }

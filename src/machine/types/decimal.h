@@ -10,7 +10,6 @@
 
 #include "base/buf.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HF_DECIMAL_FRACTION  17

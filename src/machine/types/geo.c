@@ -23,7 +23,7 @@
  * fewer where only the nearest ones or any are asked for. */
 #define SEARCH_MAX          4194304u
 #define HF_ERR_SEARCH_LARGE "ERR nothing was done: more than 4194304 members are near, search in a smaller area"
-_Static_assert(SEARCH_MAX == 4194304, "the text above names the limit");
+static_assert(SEARCH_MAX == 4194304, "the text above names the limit");
 /* Members for which it pays to look at the parts of a cell. */
 #define MEASURE_STEPS 15u /* of a distance */
 #define SPLIT_MIN     256u

@@ -3,12 +3,14 @@
 
 #include "types/trig.h"
 
+#include "base/assert.h"
+
 #include <float.h>
 #include <math.h>
 #include <stddef.h>
 
 /* Otherwise steps would be rounded twice. */
-_Static_assert(FLT_EVAL_METHOD == 0, "distances need arithmetic of doubles");
+static_assert(FLT_EVAL_METHOD == 0, "distances need arithmetic of doubles");
 
 #define LEVEL_MAX    26u /* bits of a column or row */
 #define RADIAN       (M_PI / 180.0)
@@ -173,7 +175,7 @@ static uint32_t guess_level(const struct hf_area *area)
     for (; size < MAP_RADIUS && level < 64; level++)
         size *= 2;
     level -= fabs(area->center.latitude) > 80 ? 2 : fabs(area->center.latitude) > 66 ? 1 : 0;
-    return level < 1 ? 1 : level > (int)HF_CELL_LEVEL_MAX ? HF_CELL_LEVEL_MAX : (uint32_t)level;
+    return level < 1 ? 1 : (level > (int)HF_CELL_LEVEL_MAX) ? HF_CELL_LEVEL_MAX : (uint32_t)level;
 }
 
 /* Of a place; the greatest value is taken into the last cell here. */
@@ -208,6 +210,7 @@ struct grid {
 
 static struct grid grid_of(const struct hf_place *center, uint32_t level, const struct extent *e)
 {
+    HF_ASSERT(level >= 1 && level <= HF_CELL_LEVEL_MAX);
     struct grid g = {.level = level,
                      .column = cell_in(center->longitude, HF_LONGITUDE_MAX, level),
                      .row = cell_in(center->latitude, HF_LATITUDE_MAX, level)};
@@ -286,7 +289,7 @@ uint32_t hf_area_cells(const struct hf_area *area, struct hf_cell cells[HF_CELLS
 /* ---- cells --------------------------------------------------------------------------------------- */
 
 /* No level is the finest one: doubles have no room for the odd ones of its scores behind longitude 180. */
-_Static_assert(HF_CELL_LEVEL_MAX < LEVEL_MAX, "scores of cells are multiples of 4");
+static_assert(HF_CELL_LEVEL_MAX < LEVEL_MAX, "scores of cells are multiples of 4");
 
 struct hf_score_range hf_cell_scores(const struct hf_cell *cell)
 {

@@ -10,7 +10,6 @@
 #ifndef HF_TYPES_GEOHASH_H
 #define HF_TYPES_GEOHASH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HF_LONGITUDE_MAX 180.0

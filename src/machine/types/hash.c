@@ -3,6 +3,8 @@
  * As in Redis, HSET removes the expiry of a field, whereas HINCRBY and HINCRBYFLOAT keep it. */
 #include "types/collection.h"
 
+#include <stdckdint.h>
+
 #include "command/args.h"
 #include "command/ops.h"
 #include "command/rows.h"
@@ -158,7 +160,7 @@ static void apply_hincrby(struct hf_apply_ctx *cx, struct hf_reader *in, struct 
         hf_reply_error(out, "ERR hash value is not an integer");
         return;
     }
-    if (__builtin_add_overflow(value, delta, &value)) {
+    if (ckd_add(&value, value, delta)) {
         hf_reply_error(out, HF_ERR_OVERFLOW);
         return;
     }

@@ -52,8 +52,8 @@
 #define ERR_KEYS     "ERR one command can read 16384 HyperLogLogs at most"
 #define ERR_NO_MAGIC "WRONGTYPE Key is not a valid HyperLogLog string value."
 #define ERR_DAMAGED  "INVALIDOBJ Corrupted HLL object detected"
-_Static_assert(KEYS_MAX == 16384, "the text above names the limit");
-_Static_assert(N_REGISTERS == HF_REGISTERS, "the loops cover all registers");
+static_assert(KEYS_MAX == 16384, "the text above names the limit");
+static_assert(N_REGISTERS == HF_REGISTERS, "the loops cover all registers");
 
 enum form { DENSE = 0, SPARSE = 1 };
 

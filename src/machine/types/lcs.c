@@ -11,6 +11,8 @@
 
 #include "base/mem.h"
 
+#include <stdckdint.h>
+
 #define COLUMNS      64u
 #define CELLS_A_STEP 128u
 
@@ -19,7 +21,7 @@
 #define CELLS_MAX (1ull << 28)
 #define ERR_CELLS                                                                                                      \
     "ERR the strings are too long for LCS: their lengths, with 64 added to each, have a product above 268435456"
-_Static_assert(CELLS_MAX == 268435456, "the text above names the limit");
+static_assert(CELLS_MAX == 268435456, "the text above names the limit");
 
 struct strings {
     struct hf_slice a, b;
@@ -39,9 +41,9 @@ static void compute_columns(struct strings *s, size_t from, uint64_t masks[256],
         masks[s->b.ptr[from + j]] |= 1ull << j;
     for (size_t i = 0; i < s->a.len; i++) {
         uint64_t same = row & masks[s->a.ptr[i]], sum;
-        bool is_over = __builtin_add_overflow(row, same, &sum);
+        bool is_over = ckd_add(&sum, row, same);
 
-        is_over |= __builtin_add_overflow(sum, carries[i], &sum);
+        is_over |= ckd_add(&sum, sum, carries[i]);
         carries[i] = is_over;
         row = sum | (row & ~same);
         if (rows)

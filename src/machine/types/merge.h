@@ -7,7 +7,6 @@
 #include "store/items.h"
 #include "value/reply.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hf_merge_member;

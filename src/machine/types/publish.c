@@ -20,8 +20,8 @@
 /* Rows of the other kinds are those of enum hf_subscription. This one is a node's session: the name is its id, and the
  * count is the number of its last report. */
 #define KIND_SESSION 3u
-_Static_assert(HF_SUBSCRIPTION_CHANNEL == 0 && HF_SUBSCRIPTION_PATTERN == 1 && HF_SUBSCRIPTION_SHARD == 2,
-               "these numbers are in the log and in the state");
+static_assert(HF_SUBSCRIPTION_CHANNEL == 0 && HF_SUBSCRIPTION_PATTERN == 1 && HF_SUBSCRIPTION_SHARD == 2,
+              "these numbers are in the log and in the state");
 
 /* ---- reports ------------------------------------------------------------------------------------- */
 

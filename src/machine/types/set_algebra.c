@@ -238,17 +238,25 @@ static void apply_sdiffstore(struct hf_apply_ctx *cx, struct hf_reader *in, stru
 
 #define ALL_MEMBERS "O(N log K) with N the members of all sets and K the number of sets"
 #define READ(name_, read_, summary_)                                                                                   \
-    {                                                                                                                  \
-        .name = (name_), .level = HF_LEVEL_COLLECTIONS, .arity = -2, .flags = HF_CMD_READ, .keys = HF_ALL_KEYS,        \
-        .read = (read_), HF_DOC(HF_GROUP_SET, "1.0.0", ALL_MEMBERS, "key:key...", summary_)                            \
-    }
+    {.name = (name_),                                                                                                  \
+     .level = HF_LEVEL_COLLECTIONS,                                                                                    \
+     .arity = -2,                                                                                                      \
+     .flags = HF_CMD_READ,                                                                                             \
+     .keys = HF_ALL_KEYS,                                                                                              \
+     .read = (read_),                                                                                                  \
+     HF_DOC(HF_GROUP_SET, "1.0.0", ALL_MEMBERS, "key:key...", summary_)}
 #define STORE(name_, op_, apply_, summary_)                                                                            \
-    {                                                                                                                  \
-        .name = (name_), .op = (op_), .level = HF_LEVEL_COLLECTIONS, .arity = -3,                                      \
-        .flags = HF_CMD_WRITE | HF_CMD_DENYOOM, .keys = HF_ALL_KEYS, .plan = plan_store, .apply = (apply_),            \
-        HF_EVENT(SET, name_), .events.is_del_only = true,                                                              \
-        HF_DOC(HF_GROUP_SET, "1.0.0", ALL_MEMBERS, "destination:key key:key...", summary_)                             \
-    }
+    {.name = (name_),                                                                                                  \
+     .op = (op_),                                                                                                      \
+     .level = HF_LEVEL_COLLECTIONS,                                                                                    \
+     .arity = -3,                                                                                                      \
+     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM,                                                                           \
+     .keys = HF_ALL_KEYS,                                                                                              \
+     .plan = plan_store,                                                                                               \
+     .apply = (apply_),                                                                                                \
+     HF_EVENT(SET, name_),                                                                                             \
+     .events.is_del_only = true,                                                                                       \
+     HF_DOC(HF_GROUP_SET, "1.0.0", ALL_MEMBERS, "destination:key key:key...", summary_)}
 
 const struct hf_command hf_commands_set_algebra[] = {
     READ("sinter", read_sinter, "Returns the intersection of sets."),

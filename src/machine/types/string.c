@@ -4,6 +4,8 @@
  * Every write sets the version of its key to cx->revision. If a condition is not met, nothing changes. A key of another
  * type causes a WRONGTYPE error, except that SET and MSET replace any type but a lock. A command that keeps the expiry
  * of a key also keeps its lease. */
+#include <stdckdint.h>
+
 #include "command/args.h"
 #include "command/feed.h"
 #include "command/ops.h"
@@ -599,7 +601,7 @@ static void apply_incr(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
     } else {
         row = (struct hf_row){0};
     }
-    if (__builtin_add_overflow(value, delta, &value)) {
+    if (ckd_add(&value, value, delta)) {
         hf_reply_error(out, HF_ERR_OVERFLOW);
         return;
     }

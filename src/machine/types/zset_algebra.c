@@ -412,21 +412,28 @@ static void apply_zdiffstore(struct hf_apply_ctx *cx, struct hf_reader *in, stru
 
 #define ALL_MEMBERS "O(N log N) with N the members of all sets"
 #define READ(name_, read_, args_, summary_)                                                                            \
-    {                                                                                                                  \
-        .name = (name_), .level = HF_LEVEL_COLLECTIONS, .arity = -3, .flags = HF_CMD_READ, .keys = HF_COUNTED_KEYS(1), \
-        .read = (read_),                                                                                               \
-        HF_DOC(HF_GROUP_SORTED_SET, "6.2.0", ALL_MEMBERS, "numkeys:integer key:key..." args_, summary_)                \
-    }
+    {.name = (name_),                                                                                                  \
+     .level = HF_LEVEL_COLLECTIONS,                                                                                    \
+     .arity = -3,                                                                                                      \
+     .flags = HF_CMD_READ,                                                                                             \
+     .keys = HF_COUNTED_KEYS(1),                                                                                       \
+     .read = (read_),                                                                                                  \
+     HF_DOC(HF_GROUP_SORTED_SET, "6.2.0", ALL_MEMBERS, "numkeys:integer key:key..." args_, summary_)}
 /* clang-format off */
 #define KEY_AND_COUNTED_KEYS {1, 1, 1, 2, 0, 0}
 /* clang-format on */
 #define STORE(name_, op_, plan_, apply_, since_, args_, summary_)                                                      \
-    {                                                                                                                  \
-        .name = (name_), .op = (op_), .level = HF_LEVEL_COLLECTIONS, .arity = -4,                                      \
-        .flags = HF_CMD_WRITE | HF_CMD_DENYOOM, .keys = KEY_AND_COUNTED_KEYS, .plan = (plan_), .apply = (apply_),      \
-        HF_EVENT(ZSET, name_), .events.is_del_only = true,                                                             \
-        HF_DOC(HF_GROUP_SORTED_SET, since_, ALL_MEMBERS, "destination:key numkeys:integer key:key..." args_, summary_) \
-    }
+    {.name = (name_),                                                                                                  \
+     .op = (op_),                                                                                                      \
+     .level = HF_LEVEL_COLLECTIONS,                                                                                    \
+     .arity = -4,                                                                                                      \
+     .flags = HF_CMD_WRITE | HF_CMD_DENYOOM,                                                                           \
+     .keys = KEY_AND_COUNTED_KEYS,                                                                                     \
+     .plan = (plan_),                                                                                                  \
+     .apply = (apply_),                                                                                                \
+     HF_EVENT(ZSET, name_),                                                                                            \
+     .events.is_del_only = true,                                                                                       \
+     HF_DOC(HF_GROUP_SORTED_SET, since_, ALL_MEMBERS, "destination:key numkeys:integer key:key..." args_, summary_)}
 #define HOW " [WEIGHTS weight:double...] [AGGREGATE (SUM | MIN | MAX)]"
 
 const struct hf_command hf_commands_zset_algebra[] = {

@@ -435,16 +435,24 @@ static void apply_zrangestore(struct hf_apply_ctx *cx, struct hf_reader *in, str
 
 #define FOUND "O(log N + M) with M the number of members returned"
 #define READ(name_, arity_, flags_, read_, ...)                                                                        \
-    {                                                                                                                  \
-        .name = (name_), .level = HF_LEVEL_COLLECTIONS, .arity = (arity_), .flags = HF_CMD_READ | (flags_),            \
-        .keys = HF_ONE_KEY, .read = (read_), HF_DOC(HF_GROUP_SORTED_SET, __VA_ARGS__)                                  \
-    }
+    {.name = (name_),                                                                                                  \
+     .level = HF_LEVEL_COLLECTIONS,                                                                                    \
+     .arity = (arity_),                                                                                                \
+     .flags = HF_CMD_READ | (flags_),                                                                                  \
+     .keys = HF_ONE_KEY,                                                                                               \
+     .read = (read_),                                                                                                  \
+     HF_DOC(HF_GROUP_SORTED_SET, __VA_ARGS__)}
 #define REMOVE(name_, op_, plan_, since_, args_, summary_)                                                             \
-    {                                                                                                                  \
-        .name = (name_), .op = (op_), .level = HF_LEVEL_COLLECTIONS, .arity = 4, .flags = HF_CMD_WRITE,                \
-        .keys = HF_ONE_KEY, .plan = (plan_), .apply = apply_remove, HF_EVENT(ZSET, name_),                             \
-        HF_DOC(HF_GROUP_SORTED_SET, since_, "O(M log N) with M the number of members removed", args_, summary_)        \
-    }
+    {.name = (name_),                                                                                                  \
+     .op = (op_),                                                                                                      \
+     .level = HF_LEVEL_COLLECTIONS,                                                                                    \
+     .arity = 4,                                                                                                       \
+     .flags = HF_CMD_WRITE,                                                                                            \
+     .keys = HF_ONE_KEY,                                                                                               \
+     .plan = (plan_),                                                                                                  \
+     .apply = apply_remove,                                                                                            \
+     HF_EVENT(ZSET, name_),                                                                                            \
+     HF_DOC(HF_GROUP_SORTED_SET, since_, "O(M log N) with M the number of members removed", args_, summary_)}
 
 const struct hf_command hf_commands_zset_range[] = {
     READ("zrange", -4, 0, read_zrange, "1.2.0", FOUND,

@@ -18,6 +18,7 @@
 #include "consensus/internal.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 /* A wall clock that has not been reported for this long no longer counts. */
@@ -155,11 +156,11 @@ int64_t hf_consensus_wall_ahead_ms(const struct hf_consensus *c, int64_t than_ms
     int64_t v[HF_MEMBERS_MAX], ahead, behind, own;
     uint32_t n_voters, n = voices(c, v, &n_voters), majority = n_voters / 2 + 1;
 
-    if (n_voters == 0 || n < majority || __builtin_sub_overflow(c->env->wall_ms(c->env), than_ms, &own))
+    if (n_voters == 0 || n < majority || ckd_sub(&own, c->env->wall_ms(c->env), than_ms))
         return 0;
-    if (!__builtin_add_overflow(own, v[n - majority], &ahead) && ahead > 0)
+    if (!ckd_add(&ahead, own, v[n - majority]) && ahead > 0)
         return ahead;
-    if (!__builtin_add_overflow(own, v[majority - 1], &behind) && behind < 0)
+    if (!ckd_add(&behind, own, v[majority - 1]) && behind < 0)
         return behind;
     return 0;
 }

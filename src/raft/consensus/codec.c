@@ -29,7 +29,6 @@
 #include "base/mem.h"
 #include "datadir/configuration.h"
 
-#include <assert.h>
 #include <string.h>
 
 #define INDEX_MAX   ((UINT64_C(1) << 48) - 1)

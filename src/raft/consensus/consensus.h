@@ -13,7 +13,6 @@
 #include "map/map.h"
 #include "peer/peer.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hf_consensus;

@@ -19,10 +19,10 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-_Static_assert((int)HF_ENTRY_COMMAND == (int)RAFT_COMMAND, "entry types are the core's");
-_Static_assert((int)HF_ENTRY_BARRIER == (int)RAFT_BARRIER, "entry types are the core's");
-_Static_assert((int)HF_ENTRY_CONFIGURATION == (int)RAFT_CHANGE, "entry types are the core's");
-_Static_assert(sizeof(raft_index) == sizeof(uint64_t), "indexes are 64 bits");
+static_assert((int)HF_ENTRY_COMMAND == (int)RAFT_COMMAND, "entry types are the core's");
+static_assert((int)HF_ENTRY_BARRIER == (int)RAFT_BARRIER, "entry types are the core's");
+static_assert((int)HF_ENTRY_CONFIGURATION == (int)RAFT_CHANGE, "entry types are the core's");
+static_assert(sizeof(raft_index) == sizeof(uint64_t), "indexes are 64 bits");
 
 void hf_consensus_fail(struct hf_consensus *c, int err, const char *fmt, ...)
 {

@@ -23,7 +23,7 @@
 #define FLAG_TERM_STANDS 1u
 #define FLAG_PROMISE     2u
 
-_Static_assert(HF_CADENCE_WINDOW_MAX < HF_PINGS_REMEMBERED, "the promises in replies to a full window count");
+static_assert(HF_CADENCE_WINDOW_MAX < HF_PINGS_REMEMBERED, "the promises in replies to a full window count");
 
 static void push(struct hf_gate ***tail, struct hf_gate *g)
 {

@@ -6,7 +6,6 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HF_CONFIGURATION_SERVERS_MAX 255u

@@ -567,7 +567,7 @@ int hf_identity_load(struct hf_fs *fs, const char *dir, struct hf_identity *out,
     return HF_E_AGAIN;
 }
 
-_Static_assert(HF_IDENTITY_VERSION == HF_LEVEL_MAX, "each feature level has its version");
+static_assert(HF_IDENTITY_VERSION == HF_LEVEL_MAX, "each feature level has its version");
 
 static uint16_t version_for(const struct hf_identity *id)
 {

@@ -11,7 +11,6 @@
 #include "base/buf.h"
 #include "base/env.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Lower versions are read too, and are written as long as they suffice, so that a downgrade remains possible. */

@@ -9,7 +9,6 @@
 #include "base/env.h"
 #include "entry/attempt.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hf_log_entry;

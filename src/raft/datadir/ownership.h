@@ -3,7 +3,6 @@
 #ifndef HF_DATADIR_OWNERSHIP_H
 #define HF_DATADIR_OWNERSHIP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum hf_opener {

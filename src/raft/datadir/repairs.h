@@ -5,7 +5,6 @@
 
 #include "base/fs.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The highest value of auto-repair-limit, and the number of repair times that the record keeps. */

@@ -94,7 +94,6 @@
 #include "base/err.h"
 #include "entry/entry.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define HF_JSEG_HEADER_BYTES   4096u

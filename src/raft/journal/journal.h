@@ -10,7 +10,6 @@
 #include "base/stats.h"
 #include "entry/entry.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hf_journal;

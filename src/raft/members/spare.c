@@ -138,7 +138,7 @@ static struct hf_inquiry *inquiry_about(struct hf_consensus *c, uint64_t voter)
 
 static uint64_t bit_of(const struct hf_consensus *c, const struct hf_other *o)
 {
-    _Static_assert(sizeof c->others / sizeof c->others[0] <= 64, "a bit for each");
+    static_assert(sizeof c->others / sizeof c->others[0] <= 64, "a bit for each");
     return UINT64_C(1) << (o - c->others);
 }
 

@@ -12,7 +12,6 @@
 #include "base/stats.h"
 #include "tls/tls.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hf_peers;

@@ -15,7 +15,6 @@
 #include "base/sql_limits.h"
 #include "defaults/defaults.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Subscribers have separate output limits. A limit of 0 is disabled. */

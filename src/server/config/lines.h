@@ -4,8 +4,6 @@
 
 #include "base/buf.h"
 
-#include <stdbool.h>
-
 struct hf_config_line {
     const char *name;  /* the setting's own name, or "user"; static. NULL for a comment */
     const char *value; /* without quotes; "" for a user or a comment */

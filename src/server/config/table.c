@@ -12,10 +12,7 @@
 #define GB        (MB * 1024)
 
 #define TOPIC_ROW(name, id, value, section, help)                                                                      \
-    {                                                                                                                  \
-        name, TOPIC, AT(topic_defaults[HF_DEFAULT_##id]), value, HF_DEFAULT_##id, 0, CLUSTER, NULL, NULL, section,     \
-            help                                                                                                       \
-    }
+    {name, TOPIC, AT(topic_defaults[HF_DEFAULT_##id]), value, HF_DEFAULT_##id, 0, CLUSTER, NULL, NULL, section, help}
 #define NO_LIMIT "9223372036854775807"
 
 /* The tier and the archive have the same settings for S3. */

@@ -95,7 +95,7 @@ HF_MUST_CHECK int hf_server_watch_signals(struct hf_server *s);
 void hf_server_stop(struct hf_server *s, const char *why);
 /* Frees all parts after the loop has returned or the start has failed. Does not return if the stop has timed out. */
 void hf_server_close(struct hf_server *s);
-_Noreturn void hf_server_restart(const struct hf_server *s);
+[[noreturn]] void hf_server_restart(const struct hf_server *s);
 /* Callbacks of hf_replica_config. */
 void hf_server_on_removed(void *data, const char *why);
 void hf_server_on_failed(void *data, int err, const char *why);

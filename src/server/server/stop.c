@@ -161,7 +161,7 @@ void hf_server_on_failed(void *data, int err, const char *why)
 }
 
 /* The process keeps its id, so the restart needs no supervisor and does not disturb one. */
-_Noreturn void hf_server_restart(const struct hf_server *s)
+[[noreturn]] void hf_server_restart(const struct hf_server *s)
 {
     const char *program = (const char *)getauxval(AT_EXECFN);
 

@@ -56,7 +56,7 @@ static uint64_t now_ms(void)
 }
 
 /* After fork, so only async-signal-safe calls are allowed. */
-static _Noreturn void execute_node(const struct supervisor *s, pid_t parent)
+[[noreturn]] static void execute_node(const struct supervisor *s, pid_t parent)
 {
     static const char failure[] = "holdfastd: cannot execute the program for a node\n";
 

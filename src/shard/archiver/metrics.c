@@ -198,7 +198,7 @@ static void set_gauges(struct hf_archiver_metrics *m, const struct hf_archiver_s
         {"archive_unready_shards", count_unready(s->summary), "Shards that delay the next restore point"},
     };
 
-    _Static_assert(sizeof gauges / sizeof gauges[0] == HF_ARCHIVER_GAUGES, "each gauge needs a place");
+    static_assert(sizeof gauges / sizeof gauges[0] == HF_ARCHIVER_GAUGES, "each gauge needs a place");
     for (size_t i = 0; i < HF_ARCHIVER_GAUGES; i++) {
         if (!m->gauges[i])
             m->gauges[i] = hf_stats_gauge(m->stats, gauges[i].name, NULL, gauges[i].help);

@@ -28,7 +28,7 @@ static const size_t fields[] = {
     AT(bases_requested), AT(bases_ended),  AT(newest_index), AT(newest_ms),
 };
 #define N_FIELDS (sizeof fields / sizeof fields[0])
-_Static_assert(sizeof(struct hf_archiver_progress) == N_FIELDS * sizeof(uint64_t), "a field is not sent");
+static_assert(sizeof(struct hf_archiver_progress) == N_FIELDS * sizeof(uint64_t), "a field is not sent");
 
 static uint32_t url_hash(const struct hf_archiver *a)
 {

@@ -9,7 +9,7 @@
 
 #define TESTS_A_STEP 64u /* requests to the tier */
 
-_Static_assert(HF_ARCHIVE_LOSS_SIZE >= HF_LOST_TEXT_MIN, "a manifest must have room for one range");
+static_assert(HF_ARCHIVE_LOSS_SIZE >= HF_LOST_TEXT_MIN, "a manifest must have room for one range");
 
 /* A segment of the copy. */
 struct source {

@@ -12,8 +12,8 @@
 
 #define FORWARD_MS 13000u /* longer than the leader of shard 0 keeps a request */
 
-_Static_assert(HF_ARCHIVE_SHARDS_MAX == HF_SHARDS_MAX && HF_ARCHIVE_SLOTS_BYTES == sizeof(struct hf_slots),
-               "the format must fit the map");
+static_assert(HF_ARCHIVE_SHARDS_MAX == HF_SHARDS_MAX && HF_ARCHIVE_SLOTS_BYTES == sizeof(struct hf_slots),
+              "the format must fit the map");
 
 /* ---- the place of the history ---------------------------------------------------------------------- */
 

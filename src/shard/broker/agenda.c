@@ -28,7 +28,7 @@ struct entry {
     bool is_seen; /* it was visited since the last scan began */
     uint8_t name[];
 };
-_Static_assert(HF_TOPIC_PARTITIONS_MAX <= UINT16_MAX, "the partition of an entry");
+static_assert(HF_TOPIC_PARTITIONS_MAX <= UINT16_MAX, "the partition of an entry");
 
 /* A subject in a step. */
 struct task {

@@ -62,9 +62,7 @@ static void run(struct hf_duty *duty)
 }
 
 #define AGENDA(name_, list_, visit_)                                                                                   \
-    {                                                                                                                  \
-        .name = (name_), .list = (list_), .visit = (visit_), .on_visited = on_visited, .on_stepped = end_part          \
-    }
+    {.name = (name_), .list = (list_), .visit = (visit_), .on_visited = on_visited, .on_stepped = end_part}
 
 static const struct row {
     const char *kinds;

@@ -1,5 +1,7 @@
 /* lags.c: the leader's duty that reports the lag of the root's consumer groups. A group is measured again when it or
  * one of its topics has changed. It is polled while it reads a shard that does not report its changes (recent.h). */
+#include <stdckdint.h>
+
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/mem.h"
@@ -189,7 +191,7 @@ static int64_t sum_lags(const struct hf_lags *l, struct hf_reader in, const stru
         int64_t offset = hf_take_int(&in);
 
         *must_poll |= range == NULL || !hf_recent_covers(l->recent, range->shard);
-        if (range != NULL && __builtin_add_overflow(lag, hf_range_lag(range, offset), &lag))
+        if (range != NULL && ckd_add(&lag, lag, hf_range_lag(range, offset)))
             lag = INT64_MAX;
     }
     return lag;

@@ -30,7 +30,6 @@
 #include "propose/propose.h"
 #include "proxy/proxy.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hf_dispatcher; /* one per node; created by replica/replica.c */

@@ -366,7 +366,7 @@ bool hf_dispatch_wants_sql_read(const struct hf_dispatch_req *req)
 /* SQL.QUERY needs the writer for an index that the leader has yet to verify. It keeps its name and permissions. */
 static const struct hf_command *query_as_write(const struct hf_command *query)
 {
-    static _Thread_local struct hf_command row;
+    static thread_local struct hf_command row;
 
     if (row.name == NULL) {
         row = *query;

@@ -302,7 +302,7 @@ static void call_group(const struct line *line, const struct news *news)
  * type. */
 static void call_line(struct line *line, const struct news *news, const struct hf_change *change)
 {
-    uint64_t n_lists = news->n, n_sorted_sets = news->n;
+    uint64_t n_lists = news->n, n_sorted_sets = n_lists;
 
     if (news->may_be_ready || news->may_be_gone)
         HF_LIST_EACH (struct line, group, &line->groups, in_stream)

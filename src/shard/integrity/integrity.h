@@ -9,7 +9,6 @@
 #include "base/stats.h"
 #include "datadir/repairs.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hf_integrity;

@@ -4,7 +4,6 @@
 #ifndef HF_INTEGRITY_TRAIL_H
 #define HF_INTEGRITY_TRAIL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,6 @@
 #ifndef HF_PROPOSE_CLOCK_H
 #define HF_PROPOSE_CLOCK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The offset in the log is corrected when the voters' wall clocks differ from it by more than this. Within it, an

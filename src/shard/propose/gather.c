@@ -1,8 +1,6 @@
 /* gather.c: see gather.h. */
 #include "propose/gather.h"
 
-#include <stdbool.h>
-
 #define FEW_COMMANDS 8u
 /* An entry of this size has waited enough. */
 #define ENOUGH_BYTES (32u << 10)

@@ -5,6 +5,7 @@
 #include "propose/internal.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 
 /* How often a leader that has nothing to write looks whether the wall clocks were set. */
 #define WALL_LOOK_MS 100u
@@ -27,7 +28,7 @@ static int64_t wall_error_ms(struct hf_proposer *p, int64_t now_ms)
 {
     int64_t wall_ms, error_ms;
 
-    if (__builtin_add_overflow(now_ms, p->wall_offset_ms, &wall_ms))
+    if (ckd_add(&wall_ms, now_ms, p->wall_offset_ms))
         return 0;
     error_ms = hf_consensus_wall_ahead_ms(p->consensus, wall_ms);
     return error_ms > HF_CLOCK_TOLERANCE_MS || error_ms < -HF_CLOCK_TOLERANCE_MS ? error_ms : 0;

@@ -20,8 +20,6 @@
 #include "resp/resp.h"
 #include "value/claim.h"
 
-#include <stdbool.h>
-
 struct hf_proxy;
 
 /* What became of a call. */

@@ -80,9 +80,9 @@ static uint32_t put_request(struct hf_buf *out, const struct hf_request *r, bool
 
 uint32_t hf_wire_put_prefix(struct hf_buf *out, enum hf_wire_kind kind, const struct hf_request *request, bool is_write)
 {
-    static const char *const words[] = {
-        [HF_WIRE_ASK] = WORD_ASK,   [HF_WIRE_LEAVE] = WORD_LEAVE, [HF_WIRE_ABANDON] = WORD_ABANDON,
-        [HF_WIRE_TELL] = WORD_TELL, [HF_WIRE_FENCE] = WORD_FENCE, [HF_WIRE_INQUIRY] = WORD_INQUIRY};
+    static const char *const words[] = {[HF_WIRE_ASK] = WORD_ASK,         [HF_WIRE_LEAVE] = WORD_LEAVE,
+                                        [HF_WIRE_ABANDON] = WORD_ABANDON, [HF_WIRE_TELL] = WORD_TELL,
+                                        [HF_WIRE_FENCE] = WORD_FENCE,     [HF_WIRE_INQUIRY] = WORD_INQUIRY};
     uint32_t n;
 
     out->len = 0;

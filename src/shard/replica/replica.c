@@ -890,7 +890,7 @@ static void add_listeners(struct hf_replica *node)
         {node->splitter, hf_splitter_on_role, hf_splitter_on_setting, hf_splitter_on_durable},
     };
 
-    _Static_assert(sizeof listeners <= sizeof node->listeners, "raise HF_REPLICA_LISTENERS_MAX");
+    static_assert(sizeof listeners <= sizeof node->listeners, "raise HF_REPLICA_LISTENERS_MAX");
     memcpy(node->listeners, listeners, sizeof listeners);
     node->n_listeners = sizeof listeners / sizeof *listeners;
 }

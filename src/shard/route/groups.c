@@ -4,6 +4,8 @@
  * OFFSETS, DESCRIBE and LIST run first, and their replies have -1 for each lag that the group's shard cannot compute
  * (group/lags.c). These are then filled in, except where a shard is unreachable. RESET runs last, as `_group-reset`
  * with the collected offsets. */
+#include <stdckdint.h>
+
 #include "base/mem.h"
 #include "group/group.h"
 #include "group/ops.h"
@@ -105,7 +107,7 @@ static bool add_lag(void *data, struct hf_slice topic, int64_t partition, int64_
     if (range == NULL)
         return false;
     sum->end = range->end;
-    return !__builtin_add_overflow(sum->lag, hf_range_lag(range, offset), &sum->lag);
+    return !ckd_add(&sum->lag, sum->lag, hf_range_lag(range, offset));
 }
 
 static void fill_holes(void *data, const struct hf_ranges *ranges)

@@ -27,7 +27,6 @@
 #include "records/records.h"
 #include "store/store.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hf_snapshots;

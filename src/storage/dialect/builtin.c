@@ -61,7 +61,7 @@ __attribute__((no_sanitize("address", "thread"))) static void consider(const str
 
 static int search_object(struct dl_phdr_info *object, size_t size, void *data)
 {
-    const uintptr_t step = _Alignof(struct definition);
+    const uintptr_t step = alignof(struct definition);
 
     (void)size;
     (void)data;

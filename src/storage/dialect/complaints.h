@@ -3,8 +3,6 @@
 #ifndef HF_DIALECT_COMPLAINTS_H
 #define HF_DIALECT_COMPLAINTS_H
 
-#include <stdbool.h>
-
 /* The check of one table ends after this number of complaints, and accepts no other limit. */
 #define HF_COMPLAINTS_DEFAULT_MAX 100u
 /* The largest limit for the check of a database. With it, a node omits harmless complaints beyond the default limit. */

@@ -73,8 +73,8 @@ static int64_t instant_of(struct civil c)
 
 enum modifier { OLDER, SUBSECOND, SHIFT, CEILING, FLOOR, END_OF, LAST_WEEKDAY };
 
-static const unsigned releases[] = {
-    [SUBSECOND] = 42, [SHIFT] = 43, [CEILING] = 46, [FLOOR] = 46, [END_OF] = 54, [LAST_WEEKDAY] = 54};
+static const unsigned releases[] = {[SUBSECOND] = 42, [SHIFT] = 43,  [CEILING] = 46,
+                                    [FLOOR] = 46,     [END_OF] = 54, [LAST_WEEKDAY] = 54};
 
 static bool is(const char *text, const char *word)
 {

@@ -3,7 +3,6 @@
 #ifndef HF_DIALECT_MISSING_H
 #define HF_DIALECT_MISSING_H
 
-#include <stdbool.h>
 #include <string.h>
 
 /* Reports whether SQLite's message is such a refusal. They have no result code of their own. */

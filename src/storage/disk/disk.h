@@ -22,7 +22,6 @@
 
 #include "base/buf.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* These numbers are stored and digested, so they must never change. Types from HF_TYPE_HASH on are stored as trees

@@ -5,7 +5,6 @@
 #define HF_DISK_GATHER_H
 
 #include <sqlite3.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define GATHER_BYTES (64u << 10) /* SQLite's unix VFS writes less than 128 KiB per call */

@@ -5,7 +5,6 @@
 
 #include "base/sync_steps.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <time.h>
 
@@ -25,7 +24,7 @@ struct pace {
     unsigned n_jumps;
 };
 
-static _Thread_local struct pace pace;
+static thread_local struct pace pace;
 
 static bool is_in_hurry(const struct pace *p)
 {

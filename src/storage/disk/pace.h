@@ -4,7 +4,6 @@
 #define HF_DISK_PACE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -7,7 +7,6 @@
 #include "disk/disk.h"
 #include "disk/tree_node.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* ---- rows ---------------------------------------------------------------------------------------- */

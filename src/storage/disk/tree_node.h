@@ -29,7 +29,6 @@
 
 #include "base/buf.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SUM_DIGEST_BYTES 24u /* count and hash: the part of a collection that the state digest covers */

@@ -10,7 +10,6 @@
 #define HF_DISK_VFS_H
 
 #include <sqlite3.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 /* sqlite3_open_v2 on this VFS. Every connection to a state database, a copy or a backup is opened here. */

@@ -19,7 +19,7 @@ static _Atomic uint64_t file_bytes_max;
 /* For each piece, the second from which it may be requested again. A collision only suppresses some read-ahead. */
 static _Atomic uint32_t marks[N_MARKS];
 
-static _Thread_local struct {
+static thread_local struct {
     uint64_t n_misses;
     bool never_waits, has_refused;
 } thread;

@@ -4,7 +4,6 @@
 #ifndef HF_DISK_WARM_H
 #define HF_DISK_WARM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -10,7 +10,6 @@
 #include "disk/wal.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define STORE_WAL_KEEP_BYTES (32u << 20) /* a WAL file that is larger than needed is cut to this size */

@@ -14,8 +14,6 @@
 #include "base/list.h"
 #include "base/sql_limits.h"
 
-#include <stdbool.h>
-
 enum budget_refusal {
     BUDGET_NOT_REFUSED,
     BUDGET_EXCEEDED,  /* the request needs more than the large part */

@@ -94,7 +94,7 @@ struct search {
     struct place *places, none;
     struct pair {
         int at, other; /* an instruction, and the next edge or a place */
-    } * edges, *pending;
+    } *edges, *pending;
     int n, n_edges, n_pending, n_calls, rc;
     bool *is_compared;
 };

@@ -4,7 +4,6 @@
 #define HF_ENGINE_COMPARISONS_H
 
 #include <sqlite3.h>
-#include <stdbool.h>
 
 /* `sql` is the text of `stmt` from its first word. Sets *out to an array with one element for each parameter, which is
  * also true in case of doubt; free it with sqlite3_free. Returns SQLite's result code. */

@@ -21,8 +21,8 @@
 #define STACK_BYTES_MAX (1u << 20)
 #define BLOCKS_MAX      8000000
 
-static _Thread_local struct hf_guard_memory *current;
-static _Thread_local struct heap *heap;
+static thread_local struct hf_guard_memory *current;
+static thread_local struct heap *heap;
 
 /* ---- limits ------------------------------------------------------------------------------------------ */
 

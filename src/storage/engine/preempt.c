@@ -38,10 +38,10 @@ static uintptr_t code_start, code_bytes, leaves[N_LEAVES];
 static sqlite3_mutex *mutexes[N_MUTEXES];
 static pthread_key_t timer_key;
 
-static _Thread_local struct preemption *volatile current;
-static _Thread_local volatile sig_atomic_t has_ticked;
-static _Thread_local timer_t timer;
-static _Thread_local bool has_timer;
+static thread_local struct preemption *volatile current;
+static thread_local volatile sig_atomic_t has_ticked;
+static thread_local timer_t timer;
+static thread_local bool has_timer;
 
 /* ---- the jump ---------------------------------------------------------------------------------------- */
 

@@ -17,8 +17,6 @@
 #ifndef HF_ENGINE_PREEMPT_H
 #define HF_ENGINE_PREEMPT_H
 
-#include <stdbool.h>
-
 struct preemption;
 
 /* Returns false if `call` was abandoned. `is_overdue` is called at the ticks, also from the signal handler. */

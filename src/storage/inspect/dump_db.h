@@ -3,8 +3,6 @@
 #ifndef HF_INSPECT_DUMP_DB_H
 #define HF_INSPECT_DUMP_DB_H
 
-#include <stdbool.h>
-
 struct hf_dump_db;
 
 /* Creates the file. Never fails; the first statement reports a problem. `is_stopped` ends a long statement. */

@@ -6,8 +6,7 @@
 
 #define STEPS_A_REPORT 20000 /* SQLite instructions; a few milliseconds */
 
-struct export
-{
+struct export {
     struct hf_show *show;
     bool (*progress)(void *data, enum hf_show_stage stage, uint64_t done, uint64_t total);
     void *data;

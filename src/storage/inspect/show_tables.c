@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 /* The bits of idxNum, which passes the query plan to the cursor. */
@@ -83,7 +84,7 @@ void show_put_time(const struct show_cursor *c, sqlite3_context *cx, int64_t log
 {
     int64_t ms;
 
-    if (log_time_ms != 0 && !__builtin_add_overflow(log_time_ms, c->show->wall_offset_ms, &ms))
+    if (log_time_ms != 0 && !ckd_add(&ms, log_time_ms, c->show->wall_offset_ms))
         sqlite3_result_int64(cx, ms);
 }
 

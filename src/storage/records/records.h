@@ -51,7 +51,7 @@ struct hf_records_changes {
     struct hf_new_block {
         struct hf_block block;
         struct hf_buf bytes;
-    } * blocks; /* in the order of their appends */
+    } *blocks; /* in the order of their appends */
     uint32_t n_blocks, blocks_cap;
     struct hf_buf released; /* u64 ids of segments whose files may have become unnecessary */
     /* private: those that need no file in the state at `index` */

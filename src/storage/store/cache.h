@@ -9,7 +9,6 @@
 #include "disk/row.h"
 #include "store/turns.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct leases;

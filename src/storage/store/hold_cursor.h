@@ -7,7 +7,7 @@
 
 /* The id of a row in table `sizes`. Its `bytes` is a log time before which no key or item of a realm expires. */
 #define SQL_HOLD_CURSOR_ID "16"
-_Static_assert(HF_DATABASE_BROKER == 16, "the id is the place of the realms");
+static_assert(HF_DATABASE_BROKER == 16, "the id is the place of the realms");
 
 void expiry_freeze_cursor(struct hf_store *s);
 /* Call it after expiry_init, when the settings and the sums are loaded. */

@@ -64,7 +64,6 @@
 #include "store/watch.h"
 
 #include <sqlite3.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

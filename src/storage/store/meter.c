@@ -116,7 +116,7 @@ void meter_count_row(struct meter *m, const struct row *r, enum metered_change c
         k->row_bytes = (uint32_t)bytes;
     }
 }
-_Static_assert(RUN_ROW_MAX == KEPT_VALUE_BYTES, "the count must not depend on whether a row is bare");
+static_assert(RUN_ROW_MAX == KEPT_VALUE_BYTES, "the count must not depend on whether a row is bare");
 
 /* Returns the size of the leaves that a change at this rank adds to those of the recent changes. */
 static uint64_t reach_rank(struct metered_key *k, uint32_t rank, uint64_t item_bytes)

@@ -16,7 +16,7 @@
 #define HAS_OPTIONS     0x80000000u /* in the number of the file */
 #define FIRST_NAME      "0"         /* all other keys precede it */
 
-_Static_assert(LONG_BYTES + 1 + HF_PAGES_NAME_MAX <= UINT8_MAX, "a value has a length of one byte");
+static_assert(LONG_BYTES + 1 + HF_PAGES_NAME_MAX <= UINT8_MAX, "a value has a length of one byte");
 
 struct page_name page_name_of(struct hf_slice name)
 {
@@ -420,7 +420,7 @@ void page_catalog_put(struct catalog *c, const struct page_database *old, const 
 /* The key is u8 kind, the name of the database, u8 0, u64 id of the table and u64 id of the trigger. The value is u64
  * revision, and both names, each after its u8 length. */
 #define IDS_BYTES 16u
-_Static_assert(8 + 2 * (1 + HF_TRIGGER_NAME_MAX) <= UINT8_MAX, "a value has a length of one byte");
+static_assert(8 + 2 * (1 + HF_TRIGGER_NAME_MAX) <= UINT8_MAX, "a value has a length of one byte");
 
 struct trigger_search {
     hf_trigger_cb cb;

@@ -23,7 +23,7 @@ static inline void page_set_add(struct hf_buf *set, uint32_t number)
 static inline void page_set_remove(struct hf_buf *set, uint64_t number)
 {
     if (number / 8 < set->len)
-        set->data[number / 8] &= (uint8_t) ~(1u << number % 8);
+        set->data[number / 8] &= (uint8_t)~(1u << number % 8);
 }
 
 /* Returns the lowest member above `number`, or 0. */

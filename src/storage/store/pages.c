@@ -17,7 +17,7 @@
 #define PAGES_MAX    0xfffffffeu /* SQLite's limit */
 #define EXPECT_SHARE 4u          /* of the memory, for one prefetch */
 
-_Static_assert(PAGE_BYTES == HF_PAGE_BYTES, "the store keeps all used bytes of a page");
+static_assert(PAGE_BYTES == HF_PAGE_BYTES, "the store keeps all used bytes of a page");
 
 /* ---- the head ------------------------------------------------------------------------------------ */
 

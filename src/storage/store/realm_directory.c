@@ -62,7 +62,7 @@ static unsigned likely_depth(uint64_t n_keys)
  * lookups. Returns false if the store is poisoned. */
 static bool find(struct hf_store *s, struct bucket_row *r, uint32_t tag, uint64_t n_keys)
 {
-    uint32_t first = tag & (uint32_t) ~(bucket_width(likely_depth(n_keys)) - 1);
+    uint32_t first = tag & (uint32_t)~(bucket_width(likely_depth(n_keys)) - 1);
 
     while (!fetch(s, r, first) && first != 0)
         first &= first - 1;

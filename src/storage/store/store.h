@@ -18,7 +18,6 @@
 #include "disk/disk.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hf_store;

@@ -12,7 +12,6 @@
 #include "disk/tree_node.h"
 #include "store/items.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct row;

@@ -75,7 +75,7 @@ static struct slot find(const struct hf_usage *u, uint32_t tag)
 static void clear(struct slot at)
 {
     at.bucket->tags[at.i] = 0;
-    at.bucket->unreported &= (uint8_t) ~(1u << at.i);
+    at.bucket->unreported &= (uint8_t)~(1u << at.i);
 }
 
 static void forget(const struct hf_usage *u, uint32_t tag)
@@ -285,7 +285,7 @@ void hf_store_take_usage(struct hf_store *s, struct hf_buf *report)
 
         if (at.i == SLOTS)
             continue;
-        at.bucket->unreported &= (uint8_t) ~(1u << at.i);
+        at.bucket->unreported &= (uint8_t)~(1u << at.i);
         hf_buf_put_u32(report, tag);
         hf_buf_put_u8(report, at.bucket->frequencies[at.i]);
     }

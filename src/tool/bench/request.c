@@ -175,12 +175,12 @@ static void add_sized_text(struct hf_bench_request *r, const char *separator, co
     struct place place = {0};
     size_t size = 0;
 
-    for (size_t i = 0; i<n; i += place.len> 0 ? place.len : 1) {
+    for (size_t i = 0; i < n; i += place.len > 0 ? place.len : 1) {
         place = place_at(word + i, n - i, false);
         size += place.len > 0 ? size_of(r, &place) : 1;
     }
     hf_buf_printf(text_at_end(r), "%zu%s", size, separator);
-    for (size_t i = 0; i<n; i += place.len> 0 ? place.len : 1) {
+    for (size_t i = 0; i < n; i += place.len > 0 ? place.len : 1) {
         place = place_at(word + i, n - i, false);
         if (place.len > 0)
             add_place(r, &place);

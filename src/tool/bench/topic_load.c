@@ -63,7 +63,7 @@ struct producer {
     uint64_t n_sent, partition;
     struct sent {
         uint64_t due, n_records;
-    } * sent; /* a ring of the requests in flight */
+    } *sent; /* a ring of the requests in flight */
     uint64_t first, n_in_flight;
     uint8_t *value;
 };

@@ -18,8 +18,8 @@
 #define INDEX_STEP HF_OFFLINE_INDEX_STEP
 #define ARCHIVE    hf_slice_str("config.archive")
 
-_Static_assert(HF_FENCE_GAP_MAX == HF_OFFSET_STEP, "the state accepts every gap that the option does");
-_Static_assert(HF_LEVEL_GAPS <= HF_LEVEL_AUTOMATIC, "a restore or a recovery must not finalize an upgrade");
+static_assert(HF_FENCE_GAP_MAX == HF_OFFSET_STEP, "the state accepts every gap that the option does");
+static_assert(HF_LEVEL_GAPS <= HF_LEVEL_AUTOMATIC, "a restore or a recovery must not finalize an upgrade");
 
 bool hf_fence_check_options(const struct hf_fence_options *options)
 {

@@ -3,7 +3,6 @@
 #ifndef HF_DATA_RECOVER_PLAN_H
 #define HF_DATA_RECOVER_PLAN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Calls `recover` for each chosen directory, with the value for --shards or 0. Both return the exit code. */

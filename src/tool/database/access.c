@@ -91,7 +91,7 @@ static bool leads_to_cluster(const struct hf_tool *tool, const char *address)
 /* A new process accepts whichever cluster answers at an address of HOLDFAST_SERVER (R716). */
 static void verify_members(struct hf_tool *tool)
 {
-    char(*learned)[HF_REACH_SERVER_SIZE] = tool->servers + tool->n_servers;
+    char (*learned)[HF_REACH_SERVER_SIZE] = tool->servers + tool->n_servers;
     uint32_t n = 0;
 
     if (tool->timeout_ms > MEMBER_MS)

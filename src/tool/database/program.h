@@ -2,8 +2,6 @@
 #ifndef HF_DATABASE_PROGRAM_H
 #define HF_DATABASE_PROGRAM_H
 
-#include <stdbool.h>
-
 /* `words` is a command line that ends with NULL. Searches for the command as execvp does, and follows the interpreters
  * of scripts and well-known wrappers, such as env. Prints the cause and returns false if preloading cannot work. Prints
  * a warning if the program has its own SQLite. A program that is absent or unreadable passes. */

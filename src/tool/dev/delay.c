@@ -97,7 +97,7 @@ static struct sockaddr_in loopback(uint32_t port)
 }
 
 /* The relay process, which runs until the write end of `lifeline` is closed. */
-static _Noreturn void relay(const struct hf_dev *d, uint32_t n, int listener, int lifeline)
+[[noreturn]] static void relay(const struct hf_dev *d, uint32_t n, int listener, int lifeline)
 {
     struct sockaddr_in target = loopback(hf_dev_port(d, n, HF_DEV_PEER));
     struct pollfd events[] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.fd = STDOUT_FILENO, .events = POLLIN}};

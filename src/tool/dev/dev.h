@@ -4,7 +4,6 @@
 #ifndef HF_DEV_DEV_H
 #define HF_DEV_DEV_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

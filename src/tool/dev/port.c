@@ -19,9 +19,9 @@
 
 uint32_t hf_dev_port(const struct hf_dev *d, uint32_t n, enum hf_dev_port kind)
 {
-    static const uint32_t shifts[] = {
-        [HF_DEV_CLIENT] = 0,   [HF_DEV_TLS] = 250,  [HF_DEV_CLUSTER] = 500, [HF_DEV_HTTP] = 1000,
-        [HF_DEV_KAFKA] = 2000, [HF_DEV_SQL] = 3000, [HF_DEV_RELAY] = 750};
+    static const uint32_t shifts[] = {[HF_DEV_CLIENT] = 0,  [HF_DEV_TLS] = 250,    [HF_DEV_CLUSTER] = 500,
+                                      [HF_DEV_HTTP] = 1000, [HF_DEV_KAFKA] = 2000, [HF_DEV_SQL] = 3000,
+                                      [HF_DEV_RELAY] = 750};
 
     if (d->has_free_ports)
         return d->blocks[n] + (uint32_t)kind;

@@ -399,7 +399,8 @@ bool hf_dev_launch(const struct hf_dev *d, uint32_t n)
         return false;
     snprintf(path, sizeof path, "%.4000s/node%u/pid", d->dir, n);
     f = fopen(path, "we");
-    if (f && fprintf(f, "%d\n", (int)pid) > 0 && fclose(f) == 0)
+    ok = f && fprintf(f, "%d\n", (int)pid) > 0;
+    if (f && fclose(f) == 0 && ok)
         return true;
     kill(pid, SIGKILL); /* nobody would find it again */
     return hf_dev_fail(d, "cannot write %s", path);
@@ -465,7 +466,7 @@ void hf_dev_print_last_words(const struct hf_dev *d, uint32_t n)
     if (!f)
         return;
     if (fseek(f, -LAST_WORDS_BYTES, SEEK_END) != 0)
-        rewind(f);
+        (void)fseek(f, 0, SEEK_SET);
     len = fread(text, 1, LAST_WORDS_BYTES, f);
     fclose(f);
     at = len;

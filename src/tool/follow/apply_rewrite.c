@@ -182,10 +182,7 @@ static const struct rule {
     uint8_t n_head, per;
     bool (*adjust)(struct rewriting *r);
 } rules[] = {
-#define RULE(name, n_head, per, adjust)                                                                                \
-    {                                                                                                                  \
-        (name), sizeof(name) - 1, (n_head), (per), (adjust)                                                            \
-    }
+#define RULE(name, n_head, per, adjust) {(name), sizeof(name) - 1, (n_head), (per), (adjust)}
     RULE("ping", 1, 0, drop),
     RULE("replconf", 1, 0, drop),
     RULE("pfcount", 1, 0, drop), /* it only caches its result in the value */

@@ -415,7 +415,7 @@ int follow_cut_over(struct hf_tool *tool, const struct hf_upstream *source, cons
 static void abandon(struct follow_link *cluster, const redisReply *list)
 {
     const char **words = hf_calloc(2 + 2 * list->elements, sizeof *words);
-    char(*runs)[NUMBER_BYTES] = hf_calloc(list->elements, sizeof *runs);
+    char (*runs)[NUMBER_BYTES] = hf_calloc(list->elements, sizeof *runs);
     bool is_complete = true, is_uncertain;
 
     for (size_t i = 0; i < list->elements; i++) {

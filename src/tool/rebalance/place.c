@@ -292,7 +292,7 @@ static bool improve(struct search *h)
 struct chain {
     struct link {
         uint32_t from, shard; /* `from` is NONE until the machine is reached */
-    } * links;
+    } *links;
     uint32_t *queue, n_queued, n_visited, first;
 };
 

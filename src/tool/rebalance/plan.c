@@ -322,7 +322,7 @@ static void read_shards(struct layout *y)
             continue;
         s->slots = l->shards[k].slots;
         if (y->goal->untagged == HF_UNTAGGED_TOGETHER) /* R510: no split may take this slot */
-            s->slots.bits[HF_DEFAULT_SLOT / 8] &= (uint8_t) ~(1u << HF_DEFAULT_SLOT % 8);
+            s->slots.bits[HF_DEFAULT_SLOT / 8] &= (uint8_t)~(1u << HF_DEFAULT_SLOT % 8);
         s->n_slots = hf_slots_count(&s->slots);
         s->bytes = s->copy_bytes = l->shards[k].bytes;
         s->pinned = l->shards[k].machines;

@@ -186,10 +186,10 @@ static void unlock(struct run *r)
 
 static json_t *step_json(const struct rebalance_step *step)
 {
-    static const char *const kinds[] = {
-        [REBALANCE_AWAIT] = "wait",  [REBALANCE_MOVE] = "move",  [REBALANCE_SPLIT] = "split",
-        [REBALANCE_PIN] = "pin",     [REBALANCE_LEAD] = "lead",  [REBALANCE_END] = "end",
-        [REBALANCE_LEARN] = "learn", [REBALANCE_ZONES] = "zones"};
+    static const char *const kinds[] = {[REBALANCE_AWAIT] = "wait",  [REBALANCE_MOVE] = "move",
+                                        [REBALANCE_SPLIT] = "split", [REBALANCE_PIN] = "pin",
+                                        [REBALANCE_LEAD] = "lead",   [REBALANCE_END] = "end",
+                                        [REBALANCE_LEARN] = "learn", [REBALANCE_ZONES] = "zones"};
     bool is_split = step->kind == REBALANCE_SPLIT, changes_votes = step->promotes || step->demotes;
 
     return HF_JSON_OBJECT(

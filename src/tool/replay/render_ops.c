@@ -926,10 +926,7 @@ static void sql_imported(struct hf_renderer *r)
 #define CONDITIONS  "@0&NX|XX|GT|LT"
 #define SIDES       "@0=LEFT|RIGHT @1=LEFT|RIGHT"
 #define REFS        "@0=|DELREF|ACKED"
-#define ROW(...)                                                                                                       \
-    {                                                                                                                  \
-        .layout = __VA_ARGS__                                                                                          \
-    }
+#define ROW(...)    {.layout = __VA_ARGS__}
 
 const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_SET] = ROW("$ kb @0&NX|XX|GET|KEEPTTL %", 2, set_options),

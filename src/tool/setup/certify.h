@@ -7,7 +7,6 @@
 #include "tls/pem.h"
 
 #include <openssl/x509.h>
-#include <stdbool.h>
 
 struct hf_authority {
     struct hf_pem file; /* may also contain its issuers and other CAs */

@@ -5,8 +5,6 @@
 #include "base/buf.h"
 #include "config/lines.h"
 
-#include <stdbool.h>
-
 struct hf_setup_setting {
     struct hf_setup_setting *next;
     const char *name; /* static */

@@ -22,7 +22,6 @@
 #include "replay/moment.h"
 #include "setup/settings.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

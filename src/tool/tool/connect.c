@@ -65,7 +65,7 @@ static redisContext *connect_to_socket(const char *path, struct timeval limit, c
 /* Warns only once if a subcommand connects several times. */
 static void warn_of_password(const char *server, const char *text)
 {
-    static _Thread_local char last[HF_TOOL_SERVER_SIZE];
+    static thread_local char last[HF_TOOL_SERVER_SIZE];
 
     if (strcmp(last, server) == 0)
         return;

@@ -20,10 +20,7 @@
 #define RELEASE_BYTES  (8u << 20) /* a multiple of every page size */
 #define HEAD_BYTES     512u       /* enough to recognize any format */
 #define WINDOW_LOG_MAX 30         /* of zstd --long */
-#define MAGIC(text)                                                                                                    \
-    {                                                                                                                  \
-        (const uint8_t *)(text), sizeof(text) - 1                                                                      \
-    }
+#define MAGIC(text)    {(const uint8_t *)(text), sizeof(text) - 1}
 
 static bool report(const char *what, const char *name, const char *advice)
 {

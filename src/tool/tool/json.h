@@ -17,9 +17,14 @@ json_t *hf_json_itself(json_t *value);
 
 /* An int does not compile, because it may be a condition. */
 #define HF_JSON(value)                                                                                                 \
-    _Generic((value), json_t *: hf_json_itself, struct hf_slice: hf_json_bytes, char *: hf_json_text,                  \
-             const char *: hf_json_text, uint32_t: hf_json_unsigned, uint64_t: hf_json_unsigned,                       \
-             int64_t: json_integer)(value)
+    _Generic((value),                                                                                                  \
+        json_t *: hf_json_itself,                                                                                      \
+        struct hf_slice: hf_json_bytes,                                                                                \
+        char *: hf_json_text,                                                                                          \
+        const char *: hf_json_text,                                                                                    \
+        uint32_t: hf_json_unsigned,                                                                                    \
+        uint64_t: hf_json_unsigned,                                                                                    \
+        int64_t: json_integer)(value)
 
 /* The members of an object. One whose value is a NULL json_t is omitted. */
 struct hf_json_pair {

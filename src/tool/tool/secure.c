@@ -112,7 +112,7 @@ static SSL_CTX *find_context(const struct hf_tool *tool, char *why, size_t why_s
         char *options;
         SSL_CTX *cx;
         struct context *next;
-    } * contexts;
+    } *contexts;
     char *options = hf_asprintf("%d %d %s\n%s\n%s", tool->local.has_authority, tool->is_insecure,
                                 tool->ca_file ? tool->ca_file : "", tool->cert_file ? tool->cert_file : "",
                                 tool->key_file ? tool->key_file : "");

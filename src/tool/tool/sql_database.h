@@ -9,10 +9,8 @@
 
 /* Sets tool->sql_database. */
 #define HF_SQL_DATABASE_OPTION(tool)                                                                                   \
-    {                                                                                                                  \
-        "--sql-database", .needs = "the name of a SQL database", .text = &(tool)->sql_database,                        \
-                          .take = hf_tool_take_sql_database                                                            \
-    }
+    {"--sql-database", .needs = "the name of a SQL database", .text = &(tool)->sql_database,                           \
+     .take = hf_tool_take_sql_database}
 bool hf_tool_take_sql_database(const struct hf_option *option, char *name);
 /* Prints an error and returns false if no database can have this name. */
 bool hf_tool_check_sql_database(const char *name);

@@ -73,7 +73,7 @@ static int take_fraction(const char **p)
     int value = 0;
 
     if ((**p == '.' || **p == ',') && isdigit((uint8_t)(*p)[1]))
-        for (int scale = 100; isdigit((uint8_t) * ++*p); scale /= 10)
+        for (int scale = 100; isdigit((uint8_t)*++*p); scale /= 10)
             value += scale * (**p - '0');
     skip_spaces(p);
     return value;
@@ -199,7 +199,7 @@ static bool take_zone(const char **p, struct civil *c)
         c->has_offset = true;
         c->offset_s = sign * (60 * hours + minutes) * 60;
         skip_spaces(p);
-        while (isupper((uint8_t) * *p)) /* an abbreviation that repeats the offset */
+        while (isupper((uint8_t)**p)) /* an abbreviation that repeats the offset */
             ++*p;
         return hours <= 23 && minutes <= 59;
     }

@@ -2,7 +2,6 @@
 #ifndef HF_TOOL_TIMES_H
 #define HF_TOOL_TIMES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,7 +8,6 @@
 
 #include <hiredis/hiredis.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

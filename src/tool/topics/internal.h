@@ -6,11 +6,8 @@
 #include "tool/client.h"
 #include "tool/options.h"
 
-#define TOPICS_NO_PARTITION UINT64_MAX
-#define TOPICS_OPTION_PARTITION(to)                                                                                    \
-    {                                                                                                                  \
-        "--partition", .number = (to), .high = INT32_MAX                                                               \
-    }
+#define TOPICS_NO_PARTITION         UINT64_MAX
+#define TOPICS_OPTION_PARTITION(to) {"--partition", .number = (to), .high = INT32_MAX}
 
 /* ---- request.c ----------------------------------------------------------------------------------- */
 

@@ -30,7 +30,7 @@ struct harness {
     struct {
         uint32_t reply_sum;
         bool is_swept; /* the replay stops its commands at every step */
-    } * results;       /* of each entry */
+    } *results;        /* of each entry */
     struct hf_plan plan;
     bool interrupts_reads; /* each read is first stopped by the meter at every step */
     uint32_t n_ticks;      /* requested by reads */

@@ -111,7 +111,7 @@ END_TEST
 
 START_TEST(the_number_of_commands_is_limited)
 {
-    _Static_assert(COMMANDS_MAX == 100000, "the statement has one more");
+    static_assert(COMMANDS_MAX == 100000, "the statement has one more");
     ck_assert_str_eq(run("INSERT INTO hf_commands(arg1) WITH RECURSIVE n(i) AS "
                          "(SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 100000) SELECT i FROM n"),
                      "!SQLITE_TOOBIG");

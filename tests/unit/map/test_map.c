@@ -124,7 +124,7 @@ START_TEST(a_damaged_map_is_refused_or_consistent)
         size_t at = (size_t)hf_prng_below(&p, round % 2 ? 120 : text.len);
         uint8_t old = text.data[at];
 
-        text.data[at] = (uint8_t) "019 ,-\nx"[hf_prng_below(&p, 9)];
+        text.data[at] = (uint8_t)"019 ,-\nx"[hf_prng_below(&p, 9)];
         m = hf_map_decode(hf_buf_slice(&text));
         n_refused += m == NULL;
         for (uint32_t slot = 0; m && slot < HF_KEY_SLOTS; slot++)

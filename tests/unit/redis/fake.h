@@ -57,7 +57,7 @@ struct fake {
     struct fake_pending {
         struct hf_dispatch_req *req;
         struct hf_lane *lane;
-    } * pending; /* submitted and not answered, all lanes, oldest first */
+    } *pending; /* submitted and not answered, all lanes, oldest first */
     unsigned n_pending, pending_cap;
     struct fake_orphan {
         struct hf_dispatch_req *req;

@@ -189,14 +189,8 @@ static void local_caching(struct hf_local_ctx *cx, const struct hf_args *args, s
     hf_reply_ok(out);
 }
 
-#define SPECIAL(name_, arity_, special_)                                                                               \
-    {                                                                                                                  \
-        .name = name_, .arity = arity_, .special = special_                                                            \
-    }
-#define LOCAL(name_, arity_, flags_, fn)                                                                               \
-    {                                                                                                                  \
-        .name = name_, .arity = arity_, .flags = HF_CMD_LOCAL | (flags_), .local = fn                                  \
-    }
+#define SPECIAL(name_, arity_, special_) {.name = name_, .arity = arity_, .special = special_}
+#define LOCAL(name_, arity_, flags_, fn) {.name = name_, .arity = arity_, .flags = HF_CMD_LOCAL | (flags_), .local = fn}
 
 static struct hf_command rows[] = {
     LOCAL("ping", 1, 0, local_ping),

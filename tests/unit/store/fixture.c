@@ -265,7 +265,7 @@ struct hf_store *run_history(const struct history *h, uint64_t seed)
     uint8_t *worlds = hf_calloc(h->entries + 1, h->world_bytes); /* as of each entry */
     uint32_t redo_rows_min = seed % 2 == 1 ? 0 : UINT32_MAX;
     struct redo_disk disk = {0};
-    uint8_t(*digests)[16] = hf_calloc(h->entries + 1, sizeof digests[0]);
+    uint8_t (*digests)[16] = hf_calloc(h->entries + 1, sizeof digests[0]);
     struct hf_store *s = open_small(h->position_bits);
     uint64_t known = 0, frozen = 0, committed = 0, index;
     struct hf_prng p;

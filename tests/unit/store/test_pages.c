@@ -22,8 +22,8 @@
 /* 0 is a page of zeros. The result is valid until the third next call of this thread. */
 static const uint8_t *content(uint32_t mark)
 {
-    static _Thread_local uint8_t pages[3][HF_PAGE_BYTES];
-    static _Thread_local unsigned next;
+    static thread_local uint8_t pages[3][HF_PAGE_BYTES];
+    static thread_local unsigned next;
     uint8_t *page = memset(pages[next++ % 3], 0, HF_PAGE_BYTES);
 
     memset(page + mark * 37 % 3000, (int)(mark & 255), mark % 900);

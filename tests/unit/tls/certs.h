@@ -3,7 +3,6 @@
 #define TEST_TLS_CERTS_H
 
 #include <openssl/x509.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -386,7 +386,7 @@ unsigned count_segments(void)
 static void run_listed(struct hf_reader *in)
 {
     struct hf_args words = {.n = (hf_read_u8(in), hf_read_u32(in))};
-    char(*numbers)[24] = hf_calloc(words.n, sizeof *numbers);
+    char (*numbers)[24] = hf_calloc(words.n, sizeof *numbers);
 
     words.at = hf_calloc(words.n, sizeof *words.at);
     for (uint32_t i = 0; i < words.n; i++)

@@ -47,10 +47,7 @@ struct example {
     size_t n;
     const char *json;
 };
-#define EXAMPLE(words, json)                                                                                           \
-    {                                                                                                                  \
-        words, sizeof(words) - 1, json                                                                                 \
-    }
+#define EXAMPLE(words, json) {words, sizeof(words) - 1, json}
 
 static const struct example examples[] = {
     EXAMPLE("+OK", "\"OK\""),
