@@ -73,8 +73,8 @@ START_TEST(test_unwrap_takes_every_read_and_nothing_else)
         uint64_t bound_ms;
         uint32_t skip;
         struct hf_reply err = {0};
-        bool is_read = row->read != NULL && row->seems_to_read == NULL && !(row->flags & HF_CMD_NOGATE) &&
-                       row->special != HF_SPECIAL_LISTEN;
+        bool is_read = row->read != NULL && row->seems_to_read == NULL &&
+                       !(row->flags & (HF_CMD_NOGATE | HF_CMD_MAY_READ)) && row->special != HF_SPECIAL_LISTEN;
 
         if (row->subcommands != NULL)
             continue;

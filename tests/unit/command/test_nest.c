@@ -152,7 +152,8 @@ START_TEST(test_reads_that_may_stand_inside_are_those_of_the_level)
         struct hf_reply err = {0};
         size_t i = 0;
 
-        if (row->read == NULL || row->seems_to_read != NULL || (row->flags & HF_CMD_SQL)) /* apply runs no SQL */
+        /* Apply runs no SQL, and a command that only may read is a write. */
+        if (row->read == NULL || row->seems_to_read != NULL || (row->flags & (HF_CMD_SQL | HF_CMD_MAY_READ)))
             continue;
         for (uint32_t k = 0; k < args.n; k++)
             at[k] = hf_slice_str("1");
