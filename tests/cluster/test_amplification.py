@@ -29,7 +29,7 @@ SETTINGS = {"apply-memory": "16mb", "script-memory": "16mb", "sql-memory": "16mb
 # These contain other commands or code, as the forms do, or their cost follows the size of the request.
 OMITTED = {"eval_ro", "evalsha_ro", "fcall_ro", "function|delete", "function|load", "function|restore", "hf.atomic",
            "hf.fenced", "hf.once", "hf.read", "hf.session|keepalive", "hf.tier|adopt", "hf.topic|create", "hf.txn",
-           "hf.watch", "himport|set", "restore", "sql.run"}
+           "hf.watch", "himport|set", "restore", "hf.mrestore", "sql.run"}
 # These read at most 256 pages, or send them.
 OMITTED |= {f"sql.pages|{name}" for name in ("begin", "read", "end", "lock", "unlock", "write", "commit")}
 
