@@ -598,11 +598,6 @@ void script_read(struct hf_read_ctx *cx, const struct script_request *request, s
     struct hf_claim *claim = out->claim;
     bool is_heard = true, is_code_right;
 
-    /* As a write it would be refused. */
-    if (cx->is_guess && !request->is_read_only && request->has_flags && hf_store_is_full(cx->store)) {
-        cx->needs_write = true;
-        return;
-    }
     /* A tenant's read-only scripts share the steps of their request, so that many of them cannot stall the shard
      * (R588). */
     if (cx->is_in_entry && hf_store_entered(cx->store) != 0) {

@@ -4,6 +4,7 @@
  * A wrong guess costs a gate and a read. Commands with the same name and the same key or script share a cell, and after
  * a wrong guess the cell lets some of them go straight to the log. Their number grows unless 2 of 3 guesses are right.
  */
+#include "apply/limit.h"
 #include "base/util.h"
 #include "dispatch/internal.h"
 
@@ -25,10 +26,21 @@ static struct guess_cell *cell_of(const struct hf_dispatch_req *req)
                        (sizeof d->guesses / sizeof *d->guesses)];
 }
 
+/* At maxmemory, a write can be refused although it would change nothing. */
+static bool may_be_refused(const struct hf_dispatch_req *req)
+{
+    const struct hf_dispatcher *d = req->lane->d;
+
+    return (req->command->flags & HF_CMD_DENYOOM) && d->admit != NULL && hf_state_limit(d->state)->bytes != 0 &&
+           hf_state_size(d->state).bytes >= hf_state_limit(d->state)->bytes;
+}
+
 void hf_guess_begin(struct hf_dispatch_req *req)
 {
     struct guess_cell *cell = cell_of(req);
 
+    if (may_be_refused(req))
+        return;
     if (cell->n_skipped != 0) {
         cell->n_skipped--;
         return;
