@@ -30,9 +30,10 @@ FUZZ_FLAGS = "-g1 -fsanitize=fuzzer-no-link"
 BUILDS = {
     "checked": Build((*O1, *CHECKS), LEAN, 260),
     # A third of the time of a sanitized build would go into the omitted checks. A NULL pointer ends a program without
-    # them, and the build of the fuzzers has them, for the code that it reaches.
+    # them, and the build of the fuzzers has them, for the code that it reaches. GCC warns about paths that only the
+    # recovery from a report would take.
     "asan": Build((*O1, "-Dcrash_points=true", "-Db_sanitize=address,undefined"),
-                  f"{LEAN} -fno-sanitize=null,alignment,object-size", 520, 3),
+                  f"{LEAN} -fno-sanitize=null,alignment,object-size -fno-sanitize-recover=undefined", 520, 3),
     # It differs from the checked build only in base/build_options.h, so ccache has nearly all of it.
     "counted": Build((*O1, "-Dtests=false"), LEAN, 40),
     "tsan": Build((*O1, "-Dcrash_points=true", "-Db_sanitize=thread"), LEAN, 420, 5),
@@ -92,7 +93,7 @@ NEEDS = {
     "kubernetes": conda("kubernetes", "kubernetes-server kubernetes-client etcd", PATH="bin"),
     "helm": conda("helm", "kubernetes-helm", PATH="bin"),
     "redis": conda("redis", "redis-server=8.6", REDIS_8="bin/redis-server"),
-    "redis-newest": conda("redis-newest", "redis-server=8.8", NEWEST_REDIS="bin/redis-server"),  # for tests/perf
+    "redis-newest": conda("redis-newest", "redis-server=8.8", NEWEST_REDIS="bin/redis-server"),
     "valkey": conda("valkey", "valkey-server=9.1", VALKEY="bin/valkey-server"),
     # A newer SQLite than the system's, and the libcurl of Debian 13.
     "sqlite": conda("sqlite", "'libsqlite>=3.54'", NEWER_SQLITE="lib/libsqlite3.so.0"),
