@@ -28,10 +28,10 @@ def redis_server(program="redis-server", extra=(), user=None):
             proc.wait()
 
 
-def redis_8():
-    if "REDIS_8" not in os.environ:
-        raise Skip("REDIS_8 names no program")
-    return redis_server(os.environ["REDIS_8"])
+def redis_8(variable="REDIS_8"):
+    if variable not in os.environ:
+        raise Skip(f"{variable} names no program")
+    return redis_server(os.environ[variable])
 
 
 def command_table(conn):

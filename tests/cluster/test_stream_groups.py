@@ -235,7 +235,8 @@ def without_idle(words, reply):
 
 
 def test_long_lists_of_pending_entries_are_those_of_redis():
-    with redis_8() as redis, shared(1) as c:
+    """XNACK needs Redis 8.8."""
+    with redis_8("NEWEST_REDIS") as redis, shared(1) as c:
         conn = c.nodes[0].conn()
         for words in random_commands(1000):
             ours, theirs = (without_idle(words, outcomes(server, words)[0]) for server in (conn, redis))
