@@ -396,6 +396,12 @@ static uint64_t tenant_steps(const struct world *w)
     return steps != 0 ? steps : SCRIPT_TENANT_STEPS;
 }
 
+/* Such a script has the limit of a write. If it exceeds that, it becomes one, so that the error is the same. */
+static bool is_guess(const struct world *w)
+{
+    return w->apply == NULL && w->read->is_guess;
+}
+
 static void set_limits(struct world *w, struct script_call *call)
 {
     bool is_legacy = call->code->is_legacy;
@@ -410,6 +416,11 @@ static void set_limits(struct world *w, struct script_call *call)
         call->steps_max = hf_min_u64(call->steps_max, hf_store_steps_left(w->store));
     else if (call->has_tenants_steps)
         call->steps_max = tenant_steps(w);
+    if (is_guess(w)) {
+        uint64_t as_write = hf_budget_steps(w->store, hf_store_entered(w->store));
+
+        call->steps_max = as_write != 0 ? hf_min_u64(call->steps_max, as_write) : call->steps_max;
+    }
     if (call->code->realm != 0)
         call->memory_max = hf_min_u64(call->memory_max, SCRIPT_TENANT_MEMORY);
     w->has_less_memory = budget_bytes != 0 && budget_bytes < call->memory_max;
@@ -545,6 +556,8 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
         call.exceeded = "apply-memory";
         (void)hf_store_fits(w->store, hf_store_meter_limit(w->store) + 1);
     }
+    if (is_guess(w) && call.steps > call.steps_max)
+        w->read->needs_write = true;
     note_runaway(w, r, &call);
     hf_monitored_end(&w->monitored, call.steps, call.exceeded);
     if (has_failed_for_slot(w)) { /* also if the script has caught the error */
