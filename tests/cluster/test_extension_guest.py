@@ -107,7 +107,7 @@ def test_symbols_and_dependencies():
         return {line.split()[-1].split("@")[0] for line in output("nm", *options).splitlines() if " " in line}
 
     entry = "sqlite3_holdfastsqlite_init"
-    assert symbols("-D", "--defined-only", LIBRARY) == {entry, "sqlite3_os_init", "__gmon_start__"}
+    assert symbols("-Dg", "--defined-only", LIBRARY) == {entry, "sqlite3_os_init", "__gmon_start__"}
     assert symbols("-g", "--defined-only", LIBRARY[:-2] + "a") == {entry}
     if not server_contains(b".gcda"):
         assert not symbols("-Du", LIBRARY) & {"exit", "_exit", "abort", "__assert_fail", "signal", "sigaction", "raise"}

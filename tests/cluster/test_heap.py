@@ -47,12 +47,13 @@ def readable(pool):
 def test_the_count_follows_the_resident_memory_and_names_the_connection():
     with small_cluster(1) as c:
         node = c.nodes[0]
-        heap, rss = memory(node, "heap"), node.rss()
         conn = tenants.login(node, "busy")
+        wait_for("a survey after the start", lambda: memory(node, "clients") > 0)
+        heap, rss = memory(node, "heap"), node.rss()
         pool = block(node, 50)
         wait_for("the waiters", lambda: node.info("clients")["blocked_clients"] == "50")
-        wait_for("the survey", lambda: memory(node, "clients") > 0.9 * (memory(node, "heap") - heap))
-        assert 0.8 < (memory(node, "heap") - heap) / (node.rss() - rss) < 1.25
+        wait_for("the survey", lambda: 0.8 < (memory(node, "heap") - heap) / (node.rss() - rss) < 1.25)
+        assert memory(node, "clients") > 0.9 * (memory(node, "heap") - heap)
         sizes = sorted(int(line.split(b"tot-mem=")[1].split()[0]) for line in conn.call("CLIENT", "LIST").splitlines())
         assert sizes[0] < MIB // 8 and sizes[1] > MIB // 2, sizes
         for waiter in pool:
