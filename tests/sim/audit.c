@@ -613,7 +613,9 @@ enum answer hf_sim_audit_answer(struct sim *s, struct client *c, struct request 
         return ANSWER_GIVEN;
     if (s->was_sharded && may_run_anywhere(s, r, flat))
         return hf_sim_is_by_suspect(s, r) ? ANSWER_UNKNOWN : ANSWER_GIVEN;
-    if (s->was_sharded && index != 0 && !find_shard(s, r, is_write))
+    /* An inline read may run within its entry, like a write, and a BEGIN may run after it, like a read. */
+    if (s->was_sharded && index != 0 && !find_shard(s, r, is_write) &&
+        !((is_write ? opens_sql_transaction(r, flat) : r->req.is_inline) && find_shard(s, r, !is_write)))
         complain_of(s, r, "where no shard served it; slot", (uint64_t)r->slot);
     if (r->shard != s->nodes[c->at].shard)
         r->floor = 0;
