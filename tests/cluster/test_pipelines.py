@@ -50,6 +50,14 @@ def test_reads_run_between_the_writes_of_one_entry():
         c.same_digest()
 
 
+def test_an_inline_scan_sees_the_keys_that_its_entry_has_created():
+    with shared() as c:
+        for conn in connections(c):
+            replies = pipeline(conn, *(words for i in range(10) for words in (("SET", i, i), ("KEYS", "*"))))
+            assert [len(keys) for keys in replies[1::2]] == list(range(1, 11))
+        c.same_digest()
+
+
 def test_an_inline_read_of_a_flushed_database_changes_no_state():
     with shared() as c:
         conn = c.leader().conn()

@@ -383,6 +383,8 @@ bool hf_store_resume(struct hf_store *s, struct hf_pauses *p)
 struct hf_store_place hf_store_step_out(struct hf_store *s)
 {
     HF_ASSERT(s->realms.entered == 0 && (s->in_entry || s->err != 0));
+    if (s->realms.is_used && s->err == 0) /* the read may need their rows, and cannot write them */
+        realms_write_back(s);
     s->in_entry = false;
     return (struct hf_store_place){s->number, s->selected};
 }
