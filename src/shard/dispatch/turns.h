@@ -49,6 +49,7 @@ struct sharer {
     uint64_t n_holders;
     struct hf_flow flows[FLOW_KINDS];
     struct load takes;         /* of its waiters, which take no turn */
+    uint64_t n_taking_words;   /* of those takes */
     struct hf_list readers;    /* lanes whose next read waits for its turn */
     uint64_t read_ns;          /* expected of its reads on the state thread */
     uint64_t large_until_ns;   /* its reads of the category @fast take turns (boot clock) */

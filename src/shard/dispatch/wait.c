@@ -19,6 +19,8 @@
 /* The most sequence numbers that one command takes to the leader, to be forgotten there. */
 #define KNOWN_MAX 32u
 #define TAKES_MIN 2u /* in flight, however full the window is */
+/* The replies to all takes in flight can arrive in one callback, in which their waiters leave a line for each key. */
+#define TAKING_WORDS_MAX 32768u
 
 static void look(struct hf_waiter *w);
 static void take(struct hf_waiter *w);
@@ -70,10 +72,10 @@ static void call_now(struct hf_waiter *w)
 /* The waiters of one user must not fill more than the window of the log. */
 static bool may_take(const struct hf_waiter *w)
 {
-    const struct load *takes = &w->req->lane->turn.sharer->takes;
+    const struct sharer *s = w->req->lane->turn.sharer;
 
-    return takes->n < TAKES_MIN || w->req->command->flags & HF_CMD_READ ||
-           hf_window_has_room(&w->d->turns.window, takes);
+    return s->takes.n < TAKES_MIN || w->req->command->flags & HF_CMD_READ ||
+           (s->n_taking_words < TAKING_WORDS_MAX && hf_window_has_room(&w->d->turns.window, &s->takes));
 }
 
 /* Returns true if the idle waiter continues in on_chore. */
@@ -355,6 +357,7 @@ static void on_taken(struct hf_propose_req *op, enum hf_fate fate, struct hf_sli
     struct load *takes = &w->req->lane->turn.sharer->takes;
 
     *takes = (struct load){takes->n - 1, takes->bytes - op->bytes, takes->work_ns - op->turn.work_ns};
+    w->req->lane->turn.sharer->n_taking_words -= w->req->args.n;
     switch (fate) {
     case HF_FATE_APPLIED:
         w->req->index = op->index;
@@ -454,6 +457,7 @@ static void take(struct hf_waiter *w)
         struct load *takes = &w->req->lane->turn.sharer->takes;
 
         *takes = (struct load){takes->n + 1, takes->bytes + w->op.take.bytes, takes->work_ns + w->op.take.turn.work_ns};
+        w->req->lane->turn.sharer->n_taking_words += w->req->args.n;
         w->state = TAKING;
         w->must_look = false;
         hf_crash_point("wait-submitted");
