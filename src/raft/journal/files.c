@@ -51,7 +51,7 @@ static int write_zeroes(struct hf_jprepare *p, struct hf_file *f, uint64_t from)
 
     /* Sync in small parts, because one sync of the whole file would delay the log's syncs for its duration. But if each
      * sync is slow regardless of its size, use fewer: a write may have to wait for all of them. */
-    while (rc == HF_OK && at < p->bytes) {
+    while (rc == HF_OK && at < p->bytes && !p->is_hollow) {
         uint64_t end = p->bytes - at < chunks * ZERO_CHUNK ? p->bytes : at + chunks * ZERO_CHUNK, took_ms;
 
         for (; rc == HF_OK && at < end; at += ZERO_CHUNK)
@@ -118,7 +118,7 @@ static int prepare_once(struct hf_jprepare *p)
         if (rc == HF_OK)
             rc = fs->size(fs, f, &size);
         if (rc == HF_OK)
-            rc = write_zeroes(p, f, size);
+            rc = write_zeroes(p, f, p->was_hollow ? HF_JSEG_HEADER_BYTES : size);
         goto out;
     }
     if (p->is_clean) {
@@ -136,6 +136,7 @@ static int prepare_once(struct hf_jprepare *p)
     }
     if (rc == HF_OK) {
         p->recycled_used = true;
+        p->is_hollow = false;
         rc = write_header(p, f, HF_JSEG_RECYCLED);
     } else if (rc == HF_E_NOENT) {
         from = fresh;

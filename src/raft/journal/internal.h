@@ -37,6 +37,7 @@ struct hf_jsegment {
     struct hf_file *file; /* for writing; NULL once sealed */
     struct hf_jpoint *points;
     size_t n_points, cap_points;
+    bool is_hollow;        /* its blocks were only reserved, and not filled with zeroes */
     uint32_t reads;        /* reads in progress */
     uint64_t command_term; /* if recovery has found only commands of one term: that term; otherwise 0 */
 };
@@ -101,6 +102,8 @@ struct hf_jprepare {
     const _Atomic bool *stop; /* give up early (HF_E_CANCELED) */
     uint64_t id, salt, bytes;
     bool in_place;                /* the segment file exists; enlarge it to `bytes` */
+    bool was_hollow;              /* with in_place: write zeroes from its header on */
+    bool is_hollow;               /* write no zeroes; cleared if a recycled file is used */
     bool is_clean;                /* delete the recycled file instead of using it */
     bool expects_recycled;        /* recycle.tmp should exist and fit */
     uint64_t reserve_bytes;       /* size of the ballast to create, if there is space */
@@ -267,7 +270,11 @@ struct hf_journal {
     struct hf_timer idle_timer;
     struct hf_timer spare_timer;
     struct hf_timer delete_timer; /* runs during the pause between two deletes */
-    struct hf_timer stock_timer;  /* runs while segments fill so fast that old ones are kept for reuse */
+    struct hf_timer burst_timer;  /* runs while segments fill so fast that old ones are kept for reuse */
+    struct hf_timer stock_timer;  /* runs while they are kept after a burst */
+    uint32_t n_batches;           /* since the previous segment became full */
+    bool is_bulk;                 /* the burst has few and large batches */
+    bool is_space_short;
     bool idle_wanted;
 
     enum hf_jspare_state spare_state;
@@ -306,6 +313,8 @@ uint64_t hf_jspare_bytes(const struct hf_journal *j);
 void hf_jspare_choose_sizes(struct hf_journal *j, uint64_t min_bytes);
 /* Call when the log has moved on to this segment because the previous one was full. */
 void hf_jstock_renew(struct hf_journal *j, const struct hf_jsegment *s);
+/* Small batches may follow, so hollow segments are replaced. */
+void hf_jstock_end_burst(struct hf_journal *j);
 /* The size of the doomed segments that are kept for reuse. */
 uint64_t hf_jstock_bytes(const struct hf_journal *j);
 /* Makes the spare the active segment, with a run that begins at first_index. */

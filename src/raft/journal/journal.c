@@ -346,6 +346,13 @@ static bool switch_segment(struct hf_journal *j, uint64_t first_index, uint64_t 
     return false;
 }
 
+/* For an erasure, or because small batches are slow in a hollow segment. */
+static bool must_leave_active(const struct hf_journal *j)
+{
+    return active(j)->id < j->clean_id ||
+           (active(j)->is_hollow && !j->spare->is_hollow && !hf_timer_is_active(&j->burst_timer));
+}
+
 /* Forms the next batch. Returns false if there is nothing to write, or no segment for it yet. A truncation or reset
  * goes first, because the entries that wait may replace those that it removes. Otherwise a batch takes all waiting
  * entries that fit, so that they share one sync. */
@@ -360,7 +367,7 @@ static bool form_write(struct hf_journal *j)
         j->cut = HF_JCUT_NONE;
         return true;
     }
-    if (j->spare_state == HF_JSPARE_READY && active(j)->id < j->clean_id && !atomic_load(&j->stopping)) {
+    if (j->spare_state == HF_JSPARE_READY && must_leave_active(j) && !atomic_load(&j->stopping)) {
         hf_jspare_activate(j, j->submitted_index + 1);
         j->generation++;
         begin_batch(j, HF_JBATCH_START, j->submitted_index + 1);
@@ -377,6 +384,7 @@ static bool form_write(struct hf_journal *j)
         }
         begin_batch(j, HF_JBATCH_ENTRIES, first);
         fill_batch(j, room);
+        j->n_batches++;
         j->idle_wanted = false;
         return true;
     }
@@ -421,6 +429,11 @@ static void idle_cb(struct hf_timer *timer)
 static void delete_rested_cb(struct hf_timer *timer)
 {
     hf_jsegments_clean(timer->data);
+}
+
+static void burst_ended_cb(struct hf_timer *timer)
+{
+    hf_jstock_end_burst(timer->data);
 }
 
 static void spare_retry_cb(struct hf_timer *timer)
@@ -999,6 +1012,7 @@ static struct hf_journal *new_journal(struct hf_env *env, const struct hf_journa
     j->pump_task = (struct hf_task){.data = j, .cb = pump_cb};
     j->idle_timer = (struct hf_timer){.data = j, .cb = idle_cb};
     j->spare_timer = (struct hf_timer){.data = j, .cb = spare_retry_cb};
+    j->burst_timer = (struct hf_timer){.data = j, .cb = burst_ended_cb};
     j->stock_timer = (struct hf_timer){.data = j, .cb = delete_rested_cb};
     j->delete_timer = (struct hf_timer){.data = j, .cb = delete_rested_cb};
     j->prepare.env = env;
@@ -1092,7 +1106,8 @@ uint64_t hf_journal_close(struct hf_journal *j)
         run_write(&j->write.job);
         (void)settle_write(j);
     }
-    j->env->timer_stop(j->env, &j->stock_timer); /* those writes may have started it */
+    j->env->timer_stop(j->env, &j->burst_timer); /* those writes may have started them */
+    j->env->timer_stop(j->env, &j->stock_timer);
     durable_index = j->durable_index;
     free_journal(j);
     return durable_index;

@@ -83,6 +83,9 @@ void hf_journal_truncate_prefix(struct hf_journal *j, uint64_t up_to_index);
  * durable index is 0, and a crash leaves either the old log or the empty one. */
 void hf_journal_reset(struct hf_journal *j, uint64_t next_index);
 
+/* While space is short, files for reuse are kept only during a burst of writes. */
+void hf_journal_note_space(struct hf_journal *j, bool is_short);
+
 /* Begins to erase everything written so far (R63): the log moves to a zeroed segment without delaying writes, and no
  * older file is recycled. */
 void hf_journal_erase(struct hf_journal *j);

@@ -13,11 +13,15 @@
 #define DELETE_BYTES   (4u << 20)
 #define DELETE_REST_MS 100
 #define DELETE_BACKLOG 32u
-/* One commit of the state releases many segments at once. While the log fills a segment in less than STOCK_MS, up to
- * STOCK_MAX of them keep their names and become the recycled file in turn, so that no zeroes have to be written. */
-#define STOCK_MS    1500
-#define STOCK_MAX   24u
-#define BLOCK_BYTES 4096u
+/* One commit of the state releases many segments at once. In a burst, in which the log fills a segment in less than
+ * BURST_MS, up to STOCK_MAX of them keep their names and become the recycled file in turn, so that no zeroes have to be
+ * written. The stock outlasts a pause of STOCK_MS, unless space is short. */
+#define BURST_MS  1500
+#define STOCK_MS  60000
+#define STOCK_MAX 24u
+/* While a segment takes at most this many batches, they gain less from its zeroes than those cost. */
+#define BULK_BATCHES_MAX 128u
+#define BLOCK_BYTES      4096u
 /* Until the log has reached half of this size, its segments and its ballast are no larger. */
 #define SMALL_BYTES (UINT64_C(2) << 20)
 
@@ -46,7 +50,29 @@ void hf_jsegments_update_stats(struct hf_journal *j)
 
 void hf_jstock_renew(struct hf_journal *j, const struct hf_jsegment *s)
 {
-    j->env->timer_start(j->env, &j->stock_timer, s->capacity == j->segment_bytes ? STOCK_MS : 0);
+    bool is_burst = hf_timer_is_active(&j->burst_timer);
+
+    j->is_bulk = is_burst && j->n_batches <= BULK_BATCHES_MAX;
+    j->n_batches = 0;
+    if (is_burst && !j->is_space_short)
+        j->env->timer_start(j->env, &j->stock_timer, STOCK_MS);
+    j->env->timer_start(j->env, &j->burst_timer, s->capacity == j->segment_bytes ? BURST_MS : 0);
+}
+
+void hf_jstock_end_burst(struct hf_journal *j)
+{
+    j->is_bulk = false;
+    if (j->spare_state == HF_JSPARE_READY && j->spare->is_hollow)
+        hf_jspare_prepare(j, 0);
+    hf_jsegments_clean(j);
+    hf_journal_pump(j);
+}
+
+void hf_journal_note_space(struct hf_journal *j, bool is_short)
+{
+    j->is_space_short = is_short;
+    if (is_short && hf_timer_is_active(&j->stock_timer))
+        j->env->timer_start(j->env, &j->stock_timer, 0);
 }
 
 static bool is_reusable(const struct hf_journal *j, const struct hf_jsegment *s)
@@ -57,8 +83,8 @@ static bool is_reusable(const struct hf_journal *j, const struct hf_jsegment *s)
 /* Whether the doomed segments from this one on are kept. */
 static bool is_stock(const struct hf_journal *j, size_t i)
 {
-    return hf_timer_is_active(&j->stock_timer) && j->spare_state != HF_JSPARE_FAILED && j->n_doomed - i <= STOCK_MAX &&
-           is_reusable(j, j->doomed[i]);
+    return (hf_timer_is_active(&j->burst_timer) || hf_timer_is_active(&j->stock_timer)) &&
+           j->spare_state != HF_JSPARE_FAILED && j->n_doomed - i <= STOCK_MAX && is_reusable(j, j->doomed[i]);
 }
 
 uint64_t hf_jstock_bytes(const struct hf_journal *j)
@@ -115,11 +141,14 @@ static void prepare_done(struct hf_job *job)
             j->spare = hf_jsegment_new(p->id, p->salt, p->bytes);
         j->spare->file = p->file;
         j->spare->capacity = p->bytes;
+        j->spare->is_hollow = p->is_hollow;
         j->spare_state = HF_JSPARE_READY;
         hf_gauge_set(j->stat_spare_failed, 0);
         hf_jsegments_update_stats(j);
         if (p->recycled_used && j->n_doomed != 0)
             hf_jsegments_clean(j);
+        if (p->is_hollow && !hf_timer_is_active(&j->burst_timer))
+            hf_jspare_prepare(j, 0);
         hf_journal_pump(j);
         return;
     }
@@ -156,8 +185,12 @@ void hf_jspare_prepare(struct hf_journal *j, uint64_t min_bytes)
     j->env->timer_stop(j->env, &j->spare_timer);
     hf_jsegments_clean(j); /* pending deletions go first, in case space is short */
     p->in_place = j->spare != NULL;
+    p->was_hollow = p->in_place && j->spare->is_hollow;
+    p->is_hollow = j->is_bulk && !p->in_place;
     if (p->in_place) {
-        HF_ASSERT(bytes > j->spare->capacity);
+        HF_ASSERT(bytes > j->spare->capacity || p->was_hollow);
+        if (bytes < j->spare->capacity)
+            bytes = j->spare->capacity;
         p->file = j->spare->file;
         j->spare->file = NULL;
     } else {

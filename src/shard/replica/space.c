@@ -344,6 +344,7 @@ static void update_level(struct hf_space *space)
     if (level == HF_SPACE_ENOUGH && space->level != HF_SPACE_ENOUGH)
         HF_LOG_INFO("node", "there is enough disk space again", "free=%" PRIu64 " dir=%s", l->free_bytes, l->dir);
     space->level = level;
+    hf_journal_note_space(hf_consensus_journal(space->consensus), level != HF_SPACE_ENOUGH);
     describe(space);
     hf_gauge_set(space->level_gauge, level);
 }

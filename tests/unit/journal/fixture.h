@@ -7,6 +7,9 @@
 
 #include <check.h>
 
+/* After this time, the segments that a burst has kept for reuse are deleted. */
+#define STOCK_GONE_MS 62000
+
 /* Operations that may change the disk. */
 #define CHANGES (HF_SIM_WRITE | HF_SIM_SYNC | HF_SIM_META)
 

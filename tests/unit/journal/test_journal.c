@@ -277,7 +277,7 @@ START_TEST(prefix_truncation_frees_whole_segments)
     first = hf_journal_first_index(f.journal);
     ck_assert_uint_le(first, 251);
     ck_assert_uint_gt(first, 200);
-    fixture_run_ms(&f, 2000);
+    fixture_run_ms(&f, STOCK_GONE_MS);
     ck_assert_uint_lt(hf_journal_disk_bytes(f.journal), before * 7 / 10);
     fixture_crash(&f, LOSS_ALL);
     fixture_must_open(&f);
@@ -297,7 +297,7 @@ START_TEST(large_segments_are_deleted_with_rests_between)
     fixture_must_open(&f);
     fixture_append(&f, 1, 60, 500000);
     fixture_wait_durable(&f, 60);
-    fixture_run_ms(&f, 2000);
+    fixture_run_ms(&f, STOCK_GONE_MS);
     fixture_set_job_ms(&f, 1);
     before = hf_journal_disk_bytes(f.journal);
     hf_journal_truncate_prefix(f.journal, 59);
@@ -562,7 +562,7 @@ START_TEST(prefix_truncation_waits_for_running_reads)
         hf_journal_read(f.journal, &req[i]);
     }
     hf_journal_truncate_prefix(f.journal, 290);
-    fixture_run_ms(&f, 3000);
+    fixture_run_ms(&f, STOCK_GONE_MS);
     for (int i = 0; i < 40; i++) {
         ck_assert(s[i].done);
         ck_assert_int_eq(s[i].rc, HF_OK);

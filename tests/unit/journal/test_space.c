@@ -47,7 +47,7 @@ static void check_bound(struct fixture *f, uint64_t kept, uint32_t len, uint64_t
 
     if (hf_journal_first_within(f->journal, kept) > 1)
         hf_journal_truncate_prefix(f->journal, hf_journal_first_within(f->journal, kept) - 1);
-    fixture_run_ms(f, 2000); /* until the segments that were kept for reuse are deleted */
+    fixture_run_ms(f, STOCK_GONE_MS);
     for (uint64_t i = 0; i < rounds; i++) {
         uint64_t first;
 
@@ -172,7 +172,7 @@ START_TEST(a_damaged_file_for_reuse_is_removed)
     fixture_append(&f, 1, 200, 400);
     fixture_wait_durable(&f, 200);
     hf_journal_truncate_prefix(f.journal, 150);
-    fixture_run_ms(&f, 2000);
+    fixture_run_ms(&f, STOCK_GONE_MS);
     fs = f.journal->fs;
     ck_assert_int_eq(fs->open(fs, "/j/recycle.tmp", HF_FS_WRITE, &file), HF_OK);
     ck_assert_int_eq(fs->truncate(fs, file, 4096), HF_OK);
@@ -198,7 +198,7 @@ static uint64_t fill_and_cut(struct fixture *f)
     return 40 * UINT64_C(15000);
 }
 
-START_TEST(a_busy_journal_writes_no_zeroes_and_an_idle_one_keeps_no_stock)
+START_TEST(the_stock_is_reused_and_kept_for_a_minute_unless_space_is_short)
 {
     struct fixture f;
     uint64_t bytes = 0;
@@ -211,9 +211,75 @@ START_TEST(a_busy_journal_writes_no_zeroes_and_an_idle_one_keeps_no_stock)
     for (unsigned i = 0; i < 4; i++)
         bytes += fill_and_cut(&f);
     ck_assert_uint_lt(hf_sim_disk_take_synced(f.disk).bytes, bytes * 3 / 2);
+    fixture_run_ms(&f, 50000);
+    ck_assert_uint_ge(hf_journal_disk_bytes(f.journal), 10 * UINT64_C(65536));
+    if (_i == 0)
+        fixture_run_ms(&f, 10000);
+    else
+        hf_journal_note_space(f.journal, true);
     check_counted(&f);
     ck_assert_uint_le(hf_journal_disk_bytes(f.journal), 5 * 65536);
     fixture_free(&f);
+}
+END_TEST
+
+static bool has_hollow(const struct hf_journal *j)
+{
+    return j->segments[j->n_segments - 1]->is_hollow || (j->spare != NULL && j->spare->is_hollow);
+}
+
+START_TEST(a_burst_of_large_batches_writes_no_zeroes_until_it_ends)
+{
+    struct fixture f;
+    uint64_t bytes;
+
+    fixture_init(&f, 56, 65536);
+    fixture_must_open(&f);
+    fixture_append(&f, 1, 12, 15000);
+    fixture_wait_durable(&f, 12);
+    (void)hf_sim_disk_take_synced(f.disk);
+    fixture_append(&f, 1, 80, 15000);
+    fixture_wait_durable(&f, 92);
+    bytes = hf_sim_disk_take_synced(f.disk).bytes;
+    ck_assert_uint_lt(bytes, 80 * 15000 * 3 / 2);
+    ck_assert(has_hollow(f.journal));
+    check_counted(&f);
+    ck_assert(!has_hollow(f.journal));
+
+    for (uint64_t index = 93; index < 2000; index++) {
+        fixture_append(&f, 1, 1, 50);
+        fixture_wait_durable(&f, index);
+        ck_assert(!has_hollow(f.journal));
+    }
+    fixture_free(&f);
+}
+END_TEST
+
+/* The power fails at each change of the disk, in the burst and while its hollow segments are replaced. */
+START_TEST(a_burst_survives_a_power_cut_at_any_step)
+{
+    for (uint64_t n = 1;; n++) {
+        struct fixture f;
+        uint64_t durable;
+        bool has_crashed;
+
+        fixture_init(&f, 57 + n, 65536);
+        fixture_must_open(&f);
+        fixture_crash_at(&f, CHANGES, n, LOSS_EACH);
+        fixture_append(&f, 1, 22, 15000);
+        fixture_run_ms(&f, 5000);
+        has_crashed = fixture_is_dead(&f);
+        durable = f.durable;
+        fixture_crash(&f, LOSS_EACH);
+        fixture_must_open(&f);
+        ck_assert_uint_gt(hf_journal_next_index(f.journal), durable);
+        fixture_check_scan(&f, 1, hf_journal_next_index(f.journal));
+        fixture_free(&f);
+        if (!has_crashed) {
+            ck_assert_uint_eq(durable, 22);
+            break;
+        }
+    }
 }
 END_TEST
 
@@ -229,7 +295,9 @@ Suite *space_suite(void)
     tcase_add_test(t, a_write_that_does_not_end_is_seen);
     tcase_add_test(t, files_without_use_are_removed_at_start);
     tcase_add_test(t, a_damaged_file_for_reuse_is_removed);
-    tcase_add_test(t, a_busy_journal_writes_no_zeroes_and_an_idle_one_keeps_no_stock);
+    tcase_add_loop_test(t, the_stock_is_reused_and_kept_for_a_minute_unless_space_is_short, 0, 2);
+    tcase_add_test(t, a_burst_of_large_batches_writes_no_zeroes_until_it_ends);
+    tcase_add_test(t, a_burst_survives_a_power_cut_at_any_step);
     tcase_set_timeout(t, 60);
     suite_add_tcase(s, t);
     return s;
