@@ -15,6 +15,7 @@ import time
 import harness
 from certificates import certified, make_certificates, shown_by
 from harness import CLEAN, HOLDFASTD, Cluster, at, free_ports, run_tests, tool, wait_for
+from kafka_wire import Kafka, batch
 from load import Load
 from relay import Relay
 
@@ -146,6 +147,29 @@ def test_running_cluster_moves_to_tls():
         late.name = "late"
         late.start()
         wait_for("the node to vote", lambda: c.leader().members().get("late", {}).get("role") == "voter")
+
+
+def test_large_batches_cross_encrypted_links_and_a_failover():
+    """The sizes lie around those at which an entry is shared, is a block, has several frames, and is large."""
+    values = [os.urandom(size) for size in (100, 32600, 32800, 200000, 262100, 262200, 1000000, 1048400)]
+    batches, c = [batch([value]) for value in values], Cluster(3).with_kafka()
+    path = make_certificates(c, *(f"{n.number}=127.0.0.1" for n in c.nodes))
+    for node in c.nodes:
+        node.extra += certified(path, f"node-{node.number}")
+    with c:
+        c.leader().call("HF.TOPIC", "CREATE", "t")
+        for first in range(0, 3 * len(values), len(values)):
+            producer, leader = Kafka(c.followers()[0].kafka_port), c.leader()
+            for data in batches:
+                producer.send_produce("t", 0, data)
+            assert [producer.receive_produce() for _ in batches] == [(0, first + i) for i in range(len(batches))]
+            leader.kill()
+            leader.start().wait_ready()
+        c.same_digest()
+        for node in c.nodes:
+            assert not node.counter("peer_links_plain")
+            [[_, _, records]] = node.call("HF.FETCH", "t", 0, 0, "COUNT", 100)
+            assert [record[3] for record in records] == values * 3
 
 
 def test_another_certificate_where_a_node_connects():

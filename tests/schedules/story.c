@@ -95,6 +95,22 @@ int __wrap_hf_link_send(struct hf_link *link, uint8_t type, bool urgent, const s
     return 0;
 }
 
+int __real_hf_link_send_loan(struct hf_link *link, uint8_t type, struct hf_slice head, const struct hf_link_loan *loan);
+int __wrap_hf_link_send_loan(struct hf_link *link, uint8_t type, struct hf_slice head, const struct hf_link_loan *loan);
+
+/* A judge also sees the entries that are shared with the link, except large ones, whose transfer takes time. */
+int __wrap_hf_link_send_loan(struct hf_link *link, uint8_t type, struct hf_slice head, const struct hf_link_loan *loan)
+{
+    int rc;
+
+    if (!wire.judge || hf_link_channel(link) != HF_CHANNEL_RAFT || loan->bytes.len > HF_BUF_LARGE_BYTES)
+        return __real_hf_link_send_loan(link, type, head, loan);
+    rc = __wrap_hf_link_send(link, type, false, (struct hf_slice[]){head, loan->bytes}, 2);
+    if (rc == 0)
+        loan->release(loan->data);
+    return rc;
+}
+
 void story_judge(enum story_fate (*judge)(void *data, const struct story_message *m), void *data)
 {
     wire.judge = judge;

@@ -288,6 +288,23 @@ int __wrap_hf_link_send(struct hf_link *link, uint8_t type, bool urgent, const s
     return __real_hf_link_send(link, type, urgent, parts, n);
 }
 
+int __real_hf_link_send_loan(struct hf_link *link, uint8_t type, struct hf_slice head, const struct hf_link_loan *loan);
+__attribute__((weak)) int __wrap_hf_link_send_loan(struct hf_link *link, uint8_t type, struct hf_slice head,
+                                                   const struct hf_link_loan *loan);
+
+/* While messages suffer, an entry that is shared with the link is copied, so that it suffers too. */
+int __wrap_hf_link_send_loan(struct hf_link *link, uint8_t type, struct hf_slice head, const struct hf_link_loan *loan)
+{
+    int rc;
+
+    if (!active || active->until_ms == 0 || hf_link_channel(link) != HF_CHANNEL_RAFT)
+        return __real_hf_link_send_loan(link, type, head, loan);
+    rc = __wrap_hf_link_send(link, type, false, (struct hf_slice[]){head, loan->bytes}, 2);
+    if (rc == 0)
+        loan->release(loan->data);
+    return rc;
+}
+
 /* Those of this link, or (NULL) of any, that are due by then: sent, or gone with the link. */
 static void let_go(struct hf_sim_bad_messages *m, const struct hf_link *link, uint64_t due_ms, bool is_sent)
 {

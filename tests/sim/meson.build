@@ -23,6 +23,7 @@ hf_sim_lib = static_library('hf_sim', files('run.c', 'jobs.c', 'minimise.c', 'be
 # --wrap: the audit hears what is given to a state; the trace holds what nodes log.
 hf_sim_dep = declare_dependency(link_with: hf_sim_lib, include_directories: [inc, sim_inc],
   link_args: ['-Wl,--wrap=hf_state_apply', '-Wl,--wrap=hf_log_write', '-Wl,--wrap=hf_link_send',
+    '-Wl,--wrap=hf_link_send_loan',
     '-Wl,--wrap=hf_link_free', '-Wl,--wrap=hf_journal_append', '-Wl,--wrap=hf_store_open',
     '-Wl,--wrap=hf_consensus_tell_clock', '-Wl,--wrap=hf_state_read', '-Wl,--wrap=hf_store_put',
     '-Wl,--wrap=hf_snapshots_send', '-Wl,--wrap=hf_members_open', '-Wl,--wrap=hf_members_close',

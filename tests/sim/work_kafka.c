@@ -24,6 +24,7 @@
 #define DELAY_MS    1500u
 #define VALUE_BYTES 200u
 #define FETCH_BYTES 4096u
+#define LONG_EVERY  37u /* such a value takes the paths without copies */
 #define REREAD      60u /* offsets */
 #define TAG         "{y}"
 
@@ -86,8 +87,10 @@ uint32_t kafka_add_record(struct sim *s, const struct kafka_producer *p)
 
 void kafka_put_value(struct hf_buf *out, uint32_t value)
 {
+    uint32_t long_bytes = value % LONG_EVERY == 0 ? HF_ENTRY_SHARED_BYTES : 0;
+
     hf_buf_put_u32(out, value);
-    for (uint32_t n = value * 2654435761u % VALUE_BYTES; n > 0; n--)
+    for (uint32_t n = long_bytes + value * 2654435761u % VALUE_BYTES; n > 0; n--)
         hf_buf_put_u8(out, (uint8_t)(value + n));
 }
 

@@ -89,24 +89,36 @@ void hf_buf_consume(struct hf_buf *b, size_t n)
         memmove(b->data, b->data + n, b->len);
 }
 
+void hf_buf_take_over(struct hf_buf *to, struct hf_buf *from)
+{
+    hf_buf_reserve(from, to->len);
+    memmove(from->data + to->len, from->data, from->len);
+    if (to->len != 0)
+        memcpy(from->data, to->data, to->len);
+    from->len += to->len;
+    hf_buf_free(to);
+    *to = *from;
+    *from = (struct hf_buf){0};
+}
+
 void hf_buf_move(struct hf_buf *to, struct hf_buf *from)
 {
     bool is_large = from->len > HF_BUF_LARGE_BYTES;
 
     if (is_large && to->len < from->len) {
-        struct hf_buf front = *to;
-
-        hf_buf_reserve(from, front.len);
-        memmove(from->data + front.len, from->data, from->len);
-        if (front.len != 0)
-            memcpy(from->data, front.data, front.len);
-        from->len += front.len;
-        *to = *from;
-        *from = front;
-    } else {
-        hf_buf_put(to, from->data, from->len);
+        hf_buf_take_over(to, from);
+        return;
     }
+    hf_buf_put(to, from->data, from->len);
     from->len = 0;
     if (is_large)
         hf_buf_free(from);
+}
+
+void hf_buf_reserve_pooled(struct hf_buf *b, size_t n)
+{
+    if (b->len != 0 || b->cap >= n || n < HF_POOLED_BYTES_MIN)
+        return;
+    hf_buf_free(b);
+    *b = (struct hf_buf){.data = hf_malloc_pooled(n), .cap = n};
 }

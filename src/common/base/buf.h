@@ -152,6 +152,10 @@ void hf_buf_printf(struct hf_buf *b, const char *fmt, ...) __attribute__((format
 void hf_buf_consume(struct hf_buf *b, size_t n);
 /* Above this size, code avoids holding two copies of the same bytes. */
 #define HF_BUF_LARGE_BYTES (1u << 20)
+/* Appends all of `from` by taking over its memory. */
+void hf_buf_take_over(struct hf_buf *to, struct hf_buf *from);
+/* Gives an empty buffer room for n bytes from hf_malloc_pooled, if they are enough for that. */
+void hf_buf_reserve_pooled(struct hf_buf *b, size_t n);
 /* Appends all of `from` and empties it. A large `from` also loses its memory, which `to` takes over if it is the
  * shorter one. */
 void hf_buf_move(struct hf_buf *to, struct hf_buf *from);

@@ -7,6 +7,7 @@
 #ifndef HF_BASE_ENV_H
 #define HF_BASE_ENV_H
 
+#include "base/buf.h"
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/heap.h"
@@ -78,7 +79,6 @@ struct hf_job {
 /* ---- byte streams -------------------------------------------------------------------------------- */
 
 struct hf_stream;
-struct hf_buf;
 struct hf_stream_codec; /* base/codec.h */
 struct hf_message;      /* base/codec.h */
 struct hf_tls_facts;
@@ -110,6 +110,7 @@ struct hf_stream_ops {
     void (*reset)(struct hf_stream *s);
     void (*name)(struct hf_stream *s, bool peer, char *out, size_t cap);
     /* optional */
+    int (*write_two)(struct hf_stream *s, struct hf_slice first, struct hf_slice second);
     int (*give)(struct hf_stream *s, struct hf_buf *bytes);
     size_t (*peek_queued)(struct hf_stream *s);
     /* proxies only; called by codec.c */
@@ -133,6 +134,9 @@ static inline int hf_stream_write(struct hf_stream *s, const uint8_t *bytes, siz
 {
     return s->ops->write(s, bytes, n);
 }
+
+/* Like two calls of hf_stream_write, but a socket needs only one system call. */
+int hf_stream_write_two(struct hf_stream *s, struct hf_slice first, struct hf_slice second);
 
 /* Like hf_stream_write, but may take over the memory of a large buffer instead of copying it. The buffer is empty
  * afterwards, and must still be freed. */

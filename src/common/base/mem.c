@@ -9,6 +9,7 @@
 #include "base/payer.h"
 
 #include <malloc.h>
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdckdint.h>
 #include <stdio.h>
@@ -107,6 +108,7 @@ uint32_t hf_payer_open(void)
 
 #define TRAILER_BYTES sizeof(uint32_t)
 #define TRAILER_MASK  0x9d3c0000u /* so that a block of another allocator, or an overrun, is noticed */
+#define POOLED        PAYERS      /* a bit beside the payer */
 #define CHUNK_BYTES   8           /* the header of malloc */
 
 static inline void *enter(uint8_t *block, uint32_t payer)
@@ -117,11 +119,11 @@ static inline void *enter(uint8_t *block, uint32_t payer)
     hf_loopwork_count(1);
     memcpy(block + usable - TRAILER_BYTES, &trailer, TRAILER_BYTES);
     ASAN_POISON_MEMORY_REGION(block + usable - TRAILER_BYTES, TRAILER_BYTES);
-    charge(payer, (int64_t)usable + CHUNK_BYTES);
+    charge(payer % PAYERS, (int64_t)usable + CHUNK_BYTES);
     return block;
 }
 
-/* Returns its payer. */
+/* Returns its payer, with the bit POOLED. */
 static inline uint32_t leave(uint8_t *block)
 {
     size_t usable = malloc_usable_size(block);
@@ -131,17 +133,15 @@ static inline uint32_t leave(uint8_t *block)
     ASAN_UNPOISON_MEMORY_REGION(block + usable - TRAILER_BYTES, TRAILER_BYTES);
     memcpy(&payer, block + usable - TRAILER_BYTES, TRAILER_BYTES);
     payer ^= TRAILER_MASK;
-    HF_INVARIANT(payer < PAYERS);
+    HF_INVARIANT(payer < 2 * PAYERS);
     charge(payer % PAYERS, -(int64_t)usable - CHUNK_BYTES);
-    return payer % PAYERS;
+    return payer;
 }
 
 void hf_payer_take_over(uint32_t payer, void *ptr)
 {
-    if (ptr == NULL)
-        return;
-    (void)leave(ptr);
-    (void)enter(ptr, payer);
+    if (ptr != NULL)
+        (void)enter(ptr, payer | (leave(ptr) & POOLED));
 }
 
 /* A size that overflows fails like any other that is too large. */
@@ -235,10 +235,83 @@ char *hf_asprintf(const char *fmt, ...)
     return enter(check_block(realloc(out, with_trailer((size_t)n + 1)), (size_t)n), hf_payer);
 }
 
+/* ---- the pool ----------------------------------------------------------------------------------------- */
+
+#define POOL_BLOCKS_MAX 32u
+
+static struct {
+    pthread_mutex_t mutex;
+    struct pooled {
+        uint8_t *block;
+        size_t bytes;
+        bool is_recent;
+    } at[POOL_BLOCKS_MAX]; /* oldest first */
+    uint32_t n;
+    size_t bytes, bytes_max;
+} pool = {.mutex = PTHREAD_MUTEX_INITIALIZER};
+
+static void *take_pooled(uint32_t i)
+{
+    struct pooled p = pool.at[i];
+
+    memmove(&pool.at[i], &pool.at[i + 1], (--pool.n - i) * sizeof p);
+    pool.bytes -= p.bytes;
+    ASAN_UNPOISON_MEMORY_REGION(p.block, p.bytes);
+    (void)leave(p.block);
+    return p.block;
+}
+
+/* The newest block is the most likely to be in the processor's cache. It may be twice as large, like a grown buffer. */
+void *hf_malloc_pooled(size_t size)
+{
+    void *block = NULL;
+
+    if (size < HF_POOLED_BYTES_MIN)
+        return hf_malloc(size);
+    pthread_mutex_lock(&pool.mutex);
+    for (uint32_t i = pool.n; block == NULL && i-- > 0;)
+        if (pool.at[i].bytes >= size && pool.at[i].bytes / 2 <= size)
+            block = take_pooled(i);
+    pthread_mutex_unlock(&pool.mutex);
+    if (block == NULL)
+        block = check_block(malloc(with_trailer(size + size / 16)), size); /* the next may be a little larger */
+    return enter(block, hf_payer | POOLED);
+}
+
+static __attribute__((noinline)) void keep_pooled(uint8_t *block)
+{
+    size_t bytes = malloc_usable_size(block) - TRAILER_BYTES;
+
+    pthread_mutex_lock(&pool.mutex);
+    if (bytes <= pool.bytes_max) {
+        while (pool.n == POOL_BLOCKS_MAX || pool.bytes + bytes > pool.bytes_max)
+            free(take_pooled(0));
+        pool.at[pool.n++] = (struct pooled){enter(block, HF_PAYER_NODE), bytes, true};
+        pool.bytes += bytes;
+        ASAN_POISON_MEMORY_REGION(block, bytes);
+        block = NULL;
+    }
+    pthread_mutex_unlock(&pool.mutex);
+    free(block);
+}
+
+void hf_mem_pool_tend(size_t bytes_max)
+{
+    pthread_mutex_lock(&pool.mutex);
+    pool.bytes_max = bytes_max;
+    while (pool.n != 0 && (!pool.at[0].is_recent || pool.bytes > bytes_max))
+        free(take_pooled(0));
+    for (uint32_t i = 0; i < pool.n; i++)
+        pool.at[i].is_recent = false;
+    pthread_mutex_unlock(&pool.mutex);
+}
+
 void hf_free(void *ptr)
 {
     if (ptr == NULL)
         return;
-    (void)leave(ptr);
-    free(ptr);
+    if (leave(ptr) & POOLED)
+        keep_pooled(ptr);
+    else
+        free(ptr);
 }

@@ -17,4 +17,11 @@ char *hf_strdup(const char *s);
 char *hf_asprintf(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 void hf_free(void *ptr);
 
+/* Like hf_malloc, for large buffers that come and go at a high rate. malloc would map each of them anew, and their page
+ * faults cost more than filling them. hf_free therefore keeps such a block in a pool, for which the node pays. */
+#define HF_POOLED_BYTES_MIN (1u << 20)
+void *hf_malloc_pooled(size_t size);
+/* Sets the size of the pool, initially 0, and frees the blocks that have not been used since the previous call. */
+void hf_mem_pool_tend(size_t bytes_max);
+
 #endif

@@ -1,7 +1,15 @@
 /* stream.c: definitions shared by all kinds of streams. See env.h. */
 #include "base/env.h"
 
-#include "base/buf.h"
+int hf_stream_write_two(struct hf_stream *s, struct hf_slice first, struct hf_slice second)
+{
+    int rc;
+
+    if (s->ops->write_two != NULL)
+        return s->ops->write_two(s, first, second);
+    rc = hf_stream_write(s, first.ptr, first.len);
+    return rc != 0 || second.len == 0 ? rc : hf_stream_write(s, second.ptr, second.len);
+}
 
 int hf_stream_give(struct hf_stream *s, struct hf_buf *bytes)
 {

@@ -32,35 +32,33 @@ enum {
 
 /* ---- the block ----------------------------------------------------------------------------------- */
 
-static struct hf_log_entry *init_entry(void *block, enum hf_entry_type type, uint64_t index, uint64_t term,
-                                       uint32_t len)
+struct hf_log_entry *hf_log_entry_new(enum hf_entry_type type, uint64_t index, uint64_t term, uint32_t len)
 {
-    struct hf_log_entry *e = block;
+    struct hf_log_entry *e = hf_malloc(sizeof *e + len);
 
     atomic_init(&e->refs, 1);
     e->type = type;
     e->index = index;
     e->term = term;
     e->len = len;
+    e->data = (uint8_t *)(e + 1);
+    e->block = NULL;
     return e;
 }
 
-struct hf_log_entry *hf_log_entry_new(enum hf_entry_type type, uint64_t index, uint64_t term, uint32_t len)
-{
-    return init_entry(hf_malloc(sizeof(struct hf_log_entry) + len), type, index, term, len);
-}
-
+/* The limits on entries in memory count their lengths, so the unused end of the block is returned. */
 struct hf_log_entry *hf_log_entry_adopt(enum hf_entry_type type, uint64_t index, uint64_t term, struct hf_slice payload,
                                         struct hf_buf *block)
 {
-    size_t at = (size_t)(payload.ptr - block->data), size = sizeof(struct hf_log_entry) + payload.len;
-    uint8_t *bytes;
+    struct hf_log_entry *e = hf_log_entry_new(type, index, term, 0);
+    size_t at = (size_t)(payload.ptr - block->data);
 
     HF_ASSERT(at <= block->len && payload.len <= block->len - at && payload.len <= UINT32_MAX);
-    bytes = hf_realloc(block->data, size > block->len ? size : block->len);
+    e->block = hf_realloc(block->data, at + payload.len);
+    e->data = (uint8_t *)e->block + at;
+    e->len = (uint32_t)payload.len;
     *block = (struct hf_buf){0};
-    memmove(bytes + offsetof(struct hf_log_entry, data), bytes + at, payload.len);
-    return init_entry(bytes, type, index, term, (uint32_t)payload.len);
+    return e;
 }
 
 struct hf_log_entry *hf_log_entry_ref(struct hf_log_entry *e)
@@ -81,8 +79,11 @@ void hf_log_entry_unref(struct hf_log_entry *e)
     /* Release our reads of the block before another thread may free it; the last one acquires them all. */
     before = atomic_fetch_sub_explicit(&e->refs, 1, memory_order_acq_rel);
     HF_ASSERT(before > 0);
-    if (before == 1)
-        hf_free(e);
+    if (before != 1)
+        return;
+    if (e->block != NULL)
+        hf_free(e->block);
+    hf_free(e);
 }
 
 /* ---- writing ------------------------------------------------------------------------------------- */
@@ -94,7 +95,7 @@ void hf_entry_begin(struct hf_entry_writer *w)
 
     w->buf.len = 0;
     w->count = 0;
-    w->has_offset = false;
+    w->has_offset = w->has_taken_over = false;
     p = hf_buf_reserve(&w->buf, HF_ENTRY_HEADER_BYTES);
     memset(p, 0, HF_ENTRY_HEADER_BYTES);
     w->buf.len = HF_ENTRY_HEADER_BYTES;
@@ -127,7 +128,12 @@ bool hf_entry_move(struct hf_entry_writer *w, uint16_t op, struct hf_buf *payloa
 {
     if (!begin_command(w, op, payload->len))
         return false;
-    hf_buf_move(&w->buf, payload);
+    if (payload->len >= HF_ENTRY_SHARED_BYTES && payload->len > w->buf.len) {
+        hf_buf_take_over(&w->buf, payload);
+        w->has_taken_over = true;
+    } else {
+        hf_buf_move(&w->buf, payload);
+    }
     return true;
 }
 
@@ -158,7 +164,8 @@ size_t hf_entry_size(const struct hf_entry_writer *w)
 }
 
 /* The checksum is computed once, on the leader, and verified where the entry is applied, so it also covers the links
- * and the memory between the two. A large entry takes over the buffer, because a copy would block the loop. */
+ * and the memory between the two. An entry of small commands is copied, because the writer would
+ * otherwise have to grow a new buffer, unless that copy would block the loop. */
 struct hf_log_entry *hf_entry_finish(struct hf_entry_writer *w, uint64_t nonce, int64_t stamp_ms, uint64_t seed)
 {
     struct hf_log_entry *e;
@@ -178,7 +185,7 @@ struct hf_log_entry *hf_entry_finish(struct hf_entry_writer *w, uint64_t nonce, 
     hf_store_u64(p + AT_SEED, seed);
 
     hf_buf_put_u32(&w->buf, hf_entry_checksum(p, w->buf.len));
-    if (size > HF_BUF_LARGE_BYTES) {
+    if (w->has_taken_over || size > HF_BUF_LARGE_BYTES) {
         e = hf_log_entry_adopt(HF_ENTRY_COMMAND, 0, 0, hf_buf_slice(&w->buf), &w->buf);
     } else {
         e = hf_log_entry_new(HF_ENTRY_COMMAND, 0, 0, (uint32_t)size);
@@ -258,19 +265,14 @@ static inline bool split_body(struct hf_slice payload, struct body *b)
            (!(flags & FLAG_SENDERS) || cut_runs(&b->commands, &b->senders));
 }
 
-int hf_entry_decode(struct hf_entry_reader *r, struct hf_slice payload)
+int hf_entry_preview(struct hf_entry_reader *r, struct hf_slice payload)
 {
     struct body body;
     struct hf_reader check;
-    size_t body_end;
-    int rc;
+    int rc = hf_entry_peek(&r->header, payload);
 
-    rc = hf_entry_peek(&r->header, payload);
     if (rc != HF_OK)
         return rc;
-    body_end = payload.len - HF_ENTRY_TRAILER_BYTES;
-    if (hf_entry_checksum(payload.ptr, body_end) != hf_load_u32(payload.ptr + body_end))
-        return HF_E_CORRUPT;
     if (!split_body(payload, &body))
         return HF_E_CORRUPT;
 
@@ -285,6 +287,16 @@ int hf_entry_decode(struct hf_entry_reader *r, struct hf_slice payload)
     return hf_reader_done(&check) ? HF_OK : HF_E_CORRUPT;
 }
 
+int hf_entry_decode(struct hf_entry_reader *r, struct hf_slice payload)
+{
+    size_t body_end = payload.len - HF_ENTRY_TRAILER_BYTES;
+    int rc = hf_entry_preview(r, payload);
+
+    if (rc == HF_OK && hf_entry_checksum(payload.ptr, body_end) != hf_load_u32(payload.ptr + body_end))
+        return HF_E_CORRUPT;
+    return rc;
+}
+
 bool hf_entry_next(struct hf_entry_reader *r, uint16_t *op, struct hf_slice *payload)
 {
     const uint8_t *p = r->in.p;
@@ -294,7 +306,7 @@ bool hf_entry_next(struct hf_entry_reader *r, uint16_t *op, struct hf_slice *pay
     *op = hf_load_u16(p);
     *payload = hf_slice(p + HF_ENTRY_COMMAND_HEADER_BYTES, hf_load_u32(p + sizeof *op));
     r->in.p = payload->ptr + payload->len;
-    HF_ASSERT(r->in.p <= r->in.end); /* hf_entry_decode has checked the lengths */
+    HF_ASSERT(r->in.p <= r->in.end); /* hf_entry_preview has checked the lengths */
     r->position++;
     return true;
 }

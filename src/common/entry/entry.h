@@ -1,7 +1,7 @@
 /* entry.h: log entries, in memory and serialized. Independent of libraft's types and of the commands.
  *
- * In memory, an entry is one reference-counted block, shared by the tail of the journal, the messages to slow followers
- * and the state thread. The payload of a COMMAND entry is, in little-endian order:
+ * In memory, an entry is reference-counted, and shared by the tail of the journal, the messages to the followers and
+ * the state thread. The payload of a COMMAND entry is, in little-endian order:
  *
  *   u8  version (1)          an unknown version stops the node before anything is applied
  *   u8  flags                bit 0: the offset of the wall clock follows the commands; bits 1 and 2: senders.h;
@@ -40,8 +40,12 @@ struct hf_log_entry {
     uint64_t index; /* 0 until the entry is appended to the log */
     uint64_t term;
     uint32_t len;
-    uint8_t data[];
+    uint8_t *data; /* follows the struct, or lies in `block` */
+    void *block;   /* private: memory that the entry has taken over, or NULL */
 };
+
+/* From this size on, an entry is passed from buffer to buffer, and to the sockets, without a copy. */
+#define HF_ENTRY_SHARED_BYTES (32u << 10)
 
 /* Returns a new entry with one reference and len uninitialized payload bytes. */
 struct hf_log_entry *hf_log_entry_new(enum hf_entry_type type, uint64_t index, uint64_t term, uint32_t len);
@@ -49,7 +53,7 @@ struct hf_log_entry *hf_log_entry_new(enum hf_entry_type type, uint64_t index, u
  * empty. */
 struct hf_log_entry *hf_log_entry_adopt(enum hf_entry_type type, uint64_t index, uint64_t term, struct hf_slice payload,
                                         struct hf_buf *block);
-/* Whether the entry is large enough that callers should avoid copying it. */
+/* Whether the entry is so large that it is written in steps, and is neither resent nor read twice without need. */
 static inline bool hf_log_entry_is_large(const struct hf_log_entry *e)
 {
     return e->len > HF_BUF_LARGE_BYTES;
@@ -129,6 +133,7 @@ enum hf_level {
     HF_LEVEL_INLINE_READS = 9,  /* a follower can run a forwarded read in its copy of an entry */
     HF_LEVEL_PENDING = 9,       /* indexes of pending stream entries; consumer groups need fewer lookups */
     HF_LEVEL_MRESTORE = 9,      /* one RESTORE of the log can have several keys */
+    HF_LEVEL_WHOLE_BLOCKS = 9,  /* a batch that fills an empty tail becomes a block at once */
     HF_LEVEL_FLOOR = 8,         /* that of the previous release; lower levels are only replayed */
     HF_LEVEL_MAX = 9            /* what this release supports */
 };
@@ -155,13 +160,14 @@ struct hf_entry_writer {
     struct hf_buf buf;
     uint32_t count;
     bool has_offset;
+    bool has_taken_over; /* `buf` was the buffer of a command */
     int64_t offset_ms;
 };
 
 void hf_entry_begin(struct hf_entry_writer *w);
 /* Appends a copy of a planned command. Returns false if the entry already has HF_ENTRY_COMMANDS_MAX commands. */
 bool hf_entry_add(struct hf_entry_writer *w, uint16_t op, struct hf_slice payload);
-/* The same, and empties payload as hf_buf_move does. */
+/* The same, and empties payload, whose memory it may take over. */
 bool hf_entry_move(struct hf_entry_writer *w, uint16_t op, struct hf_buf *payload);
 /* Sets how far the wall clock is ahead of the log clock, for the commands of this entry and all later ones. */
 void hf_entry_set_offset(struct hf_entry_writer *w, int64_t offset_ms);
@@ -195,6 +201,8 @@ struct hf_entry_reader {
 };
 
 HF_MUST_CHECK int hf_entry_decode(struct hf_entry_reader *r, struct hf_slice payload);
+/* The same without the checksum, for a look at an entry that will be decoded before it is applied. */
+HF_MUST_CHECK int hf_entry_preview(struct hf_entry_reader *r, struct hf_slice payload);
 /* Returns false after the last command. */
 bool hf_entry_next(struct hf_entry_reader *r, uint16_t *op, struct hf_slice *payload);
 /* Reads the header without verifying the checksum. The proposer uses it to find its nonce. */

@@ -380,35 +380,42 @@ static void on_written(uv_write_t *req, int status)
         st->pub.events->on_drain(&st->pub);
 }
 
-static int stream_write(struct hf_stream *s, const uint8_t *bytes, size_t n)
+static int stream_write_two(struct hf_stream *s, struct hf_slice first, struct hf_slice second)
 {
     struct stream *st = stream_of(s);
     bool is_idle = st->state == STREAM_OPEN && st->sending.len == 0 && st->out.len == 0;
+    size_t n = first.len + second.len, sent = 0;
 
     if (st->state == STREAM_FLUSHING || st->state == STREAM_CLOSING)
         return HF_E_CLOSED;
-    if (n == 0)
-        return 0;
-    if (is_idle) {
-        /* libuv counts in 32 bits; more than this never fits into a socket buffer at once anyway. */
-        uv_buf_t buf = uv_buf_init((char *)(uintptr_t)bytes, n > INT32_MAX ? INT32_MAX : (unsigned)n);
-        int rc = uv_try_write((uv_stream_t *)&st->tcp, &buf, 1);
+    if (is_idle && n != 0) {
+        /* Linux writes less than 2 GiB in one call, so the result fits. */
+        const uv_buf_t bufs[] = {{(char *)first.ptr, first.len}, {(char *)second.ptr, second.len}};
+        int rc = uv_try_write((uv_stream_t *)&st->tcp, bufs, second.len != 0 ? 2 : 1);
 
-        hf_loopwork_count(HF_LOOPWORK_SYSCALL_ITEMS + (rc > 0 ? (unsigned)rc / HF_LOOPWORK_ITEM_BYTES : 0));
         if (rc < 0 && rc != UV_EAGAIN) {
             st->unconfirmed += n;
             begin_close(st, hf_uv_err_to_hf(rc)); /* reported by on_close */
             return 0;
         }
-        if (rc > 0) {
-            bytes += rc;
-            n -= (size_t)rc;
-        }
+        sent = rc > 0 ? (size_t)rc : 0;
+        hf_loopwork_count(HF_LOOPWORK_SYSCALL_ITEMS + sent / HF_LOOPWORK_ITEM_BYTES);
     }
-    hf_buf_put(&st->out, bytes, n);
+    if (sent == n)
+        return 0;
+    if (sent < first.len)
+        hf_buf_put(&st->out, first.ptr + sent, first.len - sent);
+    sent = sent > first.len ? sent - first.len : 0;
+    if (sent < second.len)
+        hf_buf_put(&st->out, second.ptr + sent, second.len - sent);
     if (is_idle)
         send_out(st);
     return 0;
+}
+
+static int stream_write(struct hf_stream *s, const uint8_t *bytes, size_t n)
+{
+    return stream_write_two(s, hf_slice(bytes, n), hf_slice(NULL, 0));
 }
 
 static int stream_give(struct hf_stream *s, struct hf_buf *bytes)
@@ -664,6 +671,7 @@ static void stream_name(struct hf_stream *s, bool peer, char *out, size_t cap)
 }
 
 static const struct hf_stream_ops stream_ops = {.write = stream_write,
+                                                .write_two = stream_write_two,
                                                 .give = stream_give,
                                                 .queued = stream_queued,
                                                 .unconfirmed = stream_unconfirmed,

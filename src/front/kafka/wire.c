@@ -154,6 +154,8 @@ static void encode_response(const struct hf_kafka_flight *f, struct hf_buf *out)
 
     if (call->is_silent || (call->api == NULL && !f->has_token))
         return;
+    if (f->message.bytes > f->size) /* the replies that it holds are most of the response */
+        hf_buf_reserve_pooled(out, f->message.bytes - f->size);
     hf_buf_put_u32(out, 0);
     if (f->has_token) {
         hf_buf_put(out, f->token.ptr, f->token.len);

@@ -41,7 +41,7 @@ uint64_t hf_apply_expect(struct hf_store *s, const struct hf_log_entry *e, bool 
     struct hf_slice payload;
     uint16_t op;
 
-    if (e->type != HF_ENTRY_COMMAND || hf_entry_decode(&reader, hf_slice(e->data, e->len)) != 0)
+    if (e->type != HF_ENTRY_COMMAND || hf_entry_preview(&reader, hf_slice(e->data, e->len)) != 0)
         return 0;
     while (hf_entry_next(&reader, &op, &payload)) {
         w.realm = realm_of(op, payload);

@@ -12,7 +12,7 @@ bool hf_state_may_precede_disk(const struct hf_log_entry *e)
     struct hf_slice payload;
     uint16_t op;
 
-    if (hf_entry_decode(&reader, hf_slice(e->data, e->len)) != 0)
+    if (hf_entry_preview(&reader, hf_slice(e->data, e->len)) != 0)
         return false;
     while (hf_entry_next(&reader, &op, &payload))
         if (op == HF_OP_SETTING || op == HF_OP_LEVEL || (op >= HF_OP_FIRST_COMMON && op < HF_OP_FIRST_TENANT))

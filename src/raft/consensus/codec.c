@@ -246,7 +246,7 @@ static struct hf_log_entry **take_entries(struct hf_reader in, uint32_t n, uint6
         enum hf_entry_type type = (enum hf_entry_type)e.type;
 
         HF_ASSERT(is_read); /* check_entries has validated the same bytes */
-        if (block && n == 1 && e.payload.len > HF_BUF_LARGE_BYTES) {
+        if (block && n == 1 && e.payload.len >= HF_ENTRY_SHARED_BYTES) {
             entries[0] = hf_log_entry_adopt(type, prev_log_index + 1, e.term, e.payload, block);
             break;
         }

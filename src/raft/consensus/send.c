@@ -71,15 +71,16 @@ static void release_entry(void *entry)
 }
 
 /* `buf` contains the message's header. All links send the entry without copying it. */
-static int send_large(struct hf_link *link, struct hf_buf *buf, struct hf_log_entry *e)
+static int send_shared(struct hf_link *link, struct hf_buf *buf, struct hf_log_entry *e)
 {
-    struct hf_link_loan loan = {.bytes = hf_slice(e->data, e->len), .release = release_entry, .data = e};
+    struct hf_link_loan loan = {
+        .bytes = hf_slice(e->data, e->len), .release = release_entry, .data = hf_log_entry_ref(e)};
     int rc;
 
     hf_codec_put_entry_header(buf, e);
     rc = hf_link_send_loan(link, HF_MSG_APPEND_ENTRIES, hf_buf_slice(buf), &loan);
-    if (rc == 0)
-        hf_log_entry_ref(e);
+    if (rc != 0)
+        hf_log_entry_unref(e);
     return rc;
 }
 
@@ -116,8 +117,8 @@ static bool send_append(struct hf_consensus *c, struct hf_link *link, const stru
     if (m.append_entries.leader_commit > m.append_entries.prev_log_index + n)
         m.append_entries.leader_commit = m.append_entries.prev_log_index + n;
     hf_codec_put_message(buf, &m);
-    rc = n == 1 && hf_log_entry_is_large(entries[0]) ? send_large(link, buf, entries[0])
-                                                     : send_copied(link, buf, entries, n);
+    rc = n == 1 && entries[0]->len >= HF_ENTRY_SHARED_BYTES ? send_shared(link, buf, entries[0])
+                                                            : send_copied(link, buf, entries, n);
     if (rc < 0)
         hf_counter_add(c->appends_dropped, 1);
     return rc == 0;

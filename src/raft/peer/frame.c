@@ -6,6 +6,8 @@
 
 /* A reassembly buffer larger than this is freed after its message. */
 #define BULK_KEEP_BYTES (1u << 20)
+/* A message of one frame of this size also arrives in that buffer, which its receiver may take over. */
+#define BULK_BYTES_MIN (32u << 10)
 
 static const uint8_t magic[8] = {'H', 'O', 'L', 'D', 'F', 'A', 'S', 'T'};
 
@@ -16,8 +18,8 @@ void hf_frame_put_preface(struct hf_buf *out)
     hf_buf_put_u16(out, 0);
 }
 
-void hf_frame_put(struct hf_buf *out, uint8_t type, uint8_t flags, uint16_t sequence, const struct hf_slice *parts,
-                  size_t n)
+void hf_frame_put_before(struct hf_buf *out, uint8_t type, uint8_t flags, uint16_t sequence,
+                         const struct hf_slice *parts, size_t n, struct hf_slice rest)
 {
     size_t start = out->len, len = 0;
     uint8_t *header;
@@ -25,19 +27,20 @@ void hf_frame_put(struct hf_buf *out, uint8_t type, uint8_t flags, uint16_t sequ
 
     for (size_t i = 0; i < n; i++)
         len += parts[i].len;
-    HF_ASSERT(len <= HF_PEER_FRAME_BYTES);
+    HF_ASSERT(len + rest.len <= HF_PEER_FRAME_BYTES);
     hf_buf_reserve(out, HF_FRAME_HEADER_BYTES + len);
     out->len += HF_FRAME_HEADER_BYTES;
     for (size_t i = 0; i < n; i++)
         hf_buf_put(out, parts[i].ptr, parts[i].len);
     header = out->data + start;
-    hf_store_u32(header, (uint32_t)len);
+    hf_store_u32(header, (uint32_t)(len + rest.len));
     header[4] = type;
     header[5] = flags;
     hf_store_u16(header + 6, sequence);
     crc = hf_crc32c(0, header, 8);
     hf_store_u32(header + 8, crc);
-    hf_store_u32(header + 12, hf_crc32c(crc, header + HF_FRAME_HEADER_BYTES, len));
+    crc = hf_crc32c(crc, header + HF_FRAME_HEADER_BYTES, len);
+    hf_store_u32(header + 12, rest.len != 0 ? hf_crc32c(crc, rest.ptr, rest.len) : crc);
 }
 
 /* ---- reading ------------------------------------------------------------------------------------- */
@@ -62,7 +65,7 @@ void hf_frame_reader_input(struct hf_frame_reader *r, struct hf_slice bytes)
 
 size_t hf_frame_reader_midway(const struct hf_frame_reader *r)
 {
-    return (r->is_bulk_open ? r->bulk.len : 0) + (r->is_partial_spent ? 0 : r->partial.len);
+    return (r->is_bulk_spent ? 0 : r->bulk.len) + (r->is_partial_spent ? 0 : r->partial.len);
 }
 
 size_t hf_frame_reader_memory(const struct hf_frame_reader *r)
@@ -177,55 +180,87 @@ static int check_header(struct hf_frame_reader *r, const uint8_t *header)
     return 0;
 }
 
-/* Processes a complete frame. Returns 1 if it completes the message in *out. */
-static int take_frame(struct hf_frame_reader *r, const uint8_t *header, struct hf_frame_message *out)
+static int check_payload(struct hf_frame_reader *r, const uint8_t *header, const uint8_t *payload)
 {
-    struct hf_slice payload = hf_slice(header + HF_FRAME_HEADER_BYTES, hf_load_u32(header));
-    uint8_t flags = header[5];
-
-    if (hf_load_u32(header + 12) != hf_crc32c(hf_load_u32(header + 8), payload.ptr, payload.len))
+    if (hf_load_u32(header + 12) != hf_crc32c(hf_load_u32(header + 8), payload, hf_load_u32(header)))
         return fail(r, "wrong frame checksum");
     r->sequence++;
-    out->type = header[4];
-    out->payload = payload;
-    consume(r, HF_FRAME_HEADER_BYTES + payload.len);
-    if ((flags & (HF_FRAME_MORE | HF_FRAME_CONTINUED)) == 0)
-        return 1;
-    hf_buf_put(&r->bulk, payload.ptr, payload.len);
-    r->bulk_type = out->type;
-    r->is_bulk_open = (flags & HF_FRAME_MORE) != 0;
+    return 0;
+}
+
+/* Returns 1 with the message of this short frame, if it has arrived. */
+static int read_short(struct hf_frame_reader *r, size_t len, struct hf_frame_message *out)
+{
+    const uint8_t *header = peek(r, HF_FRAME_HEADER_BYTES + len);
+
+    if (header == NULL)
+        return 0;
+    *out = (struct hf_frame_message){header[4], hf_slice(header + HF_FRAME_HEADER_BYTES, len)};
+    consume(r, HF_FRAME_HEADER_BYTES + len);
+    return check_payload(r, header, out->payload.ptr) == 0 ? 1 : HF_E_INVALID;
+}
+
+static bool is_bulk(const uint8_t *header)
+{
+    return (header[5] & (HF_FRAME_MORE | HF_FRAME_CONTINUED)) != 0 ||
+           (header[5] == 0 && header[4] < HF_FRAME_OWN_TYPES && hf_load_u32(header) >= BULK_BYTES_MIN);
+}
+
+/* Growth would copy the message, so it starts with room for the previous one. An announced length alone gets none. */
+static void begin_bulk(struct hf_frame_reader *r, const uint8_t *header)
+{
+    size_t len = hf_load_u32(header);
+
+    if (!r->is_bulk_open)
+        hf_buf_reserve(&r->bulk, hf_min_u64(r->previous_bulk_bytes, header[5] == 0 ? len : BULK_KEEP_BYTES));
+    memcpy(r->header, header, sizeof r->header);
+    r->n_missing = len;
+    consume(r, HF_FRAME_HEADER_BYTES);
+}
+
+/* Returns 1 if the input completes the message. */
+static int read_bulk(struct hf_frame_reader *r, struct hf_frame_message *out)
+{
+    size_t n = hf_min_u64(r->n_missing, r->input.len);
+
+    hf_buf_put(&r->bulk, r->input.ptr, n);
+    r->input = hf_slice(r->input.ptr + n, r->input.len - n);
+    r->n_missing -= n;
+    if (r->n_missing != 0)
+        return 0;
+    if (check_payload(r, r->header, r->bulk.data + r->bulk.len - hf_load_u32(r->header)) != 0)
+        return HF_E_INVALID;
+    r->bulk_type = r->header[4];
+    r->is_bulk_open = (r->header[5] & HF_FRAME_MORE) != 0;
     if (r->is_bulk_open)
         return 0;
     r->is_bulk_spent = true;
-    out->payload = hf_buf_slice(&r->bulk);
+    r->previous_bulk_bytes = r->bulk.len;
+    *out = (struct hf_frame_message){r->bulk_type, hf_buf_slice(&r->bulk)};
     return 1;
 }
 
 int hf_frame_reader_next(struct hf_frame_reader *r, struct hf_frame_message *out)
 {
-    const uint8_t *p;
-    int rc;
+    int rc = r->has_preface ? 1 : read_preface(r);
 
-    if (!r->has_preface) {
-        rc = read_preface(r);
-        if (rc != 1)
-            return rc;
-    }
-    for (;;) {
+    if (rc != 1)
+        return rc;
+    do {
+        const uint8_t *header;
+
         release_spent(r);
         if (r->input.len == 0)
             return 0;
-        p = peek(r, HF_FRAME_HEADER_BYTES);
-        if (p == NULL)
+        if (r->n_missing != 0) {
+            rc = read_bulk(r, out);
+        } else if ((header = peek(r, HF_FRAME_HEADER_BYTES)) == NULL) {
             return 0;
-        rc = check_header(r, p);
-        if (rc != 0)
-            return rc;
-        p = peek(r, HF_FRAME_HEADER_BYTES + (size_t)hf_load_u32(p));
-        if (p == NULL)
-            return 0;
-        rc = take_frame(r, p, out);
-        if (rc != 0)
-            return rc;
-    }
+        } else if ((rc = check_header(r, header)) == 0) {
+            if (!is_bulk(header))
+                return read_short(r, hf_load_u32(header), out);
+            begin_bulk(r, header);
+        }
+    } while (rc == 0);
+    return rc;
 }

@@ -88,9 +88,15 @@ enum hf_frame_type {
 enum hf_frame_flags { HF_FRAME_MORE = 1, HF_FRAME_CONTINUED = 2, HF_FRAME_URGENT = 4 };
 
 void hf_frame_put_preface(struct hf_buf *out);
-/* Appends one frame made of n parts, which are copied. */
-void hf_frame_put(struct hf_buf *out, uint8_t type, uint8_t flags, uint16_t sequence, const struct hf_slice *parts,
-                  size_t n);
+/* Appends the beginning of a frame whose payload is n parts, which are copied, and `rest`, which the caller sends. */
+void hf_frame_put_before(struct hf_buf *out, uint8_t type, uint8_t flags, uint16_t sequence,
+                         const struct hf_slice *parts, size_t n, struct hf_slice rest);
+/* Appends a whole frame. */
+static inline void hf_frame_put(struct hf_buf *out, uint8_t type, uint8_t flags, uint16_t sequence,
+                                const struct hf_slice *parts, size_t n)
+{
+    hf_frame_put_before(out, type, flags, sequence, parts, n, hf_slice(NULL, 0));
+}
 
 /* Parses a stream. After init, pass each chunk of bytes to input, and call next until it returns 0. */
 struct hf_frame_reader {
@@ -103,7 +109,10 @@ struct hf_frame_reader {
     struct hf_slice input; /* borrowed; not parsed yet */
     struct hf_buf partial; /* the beginning of an incomplete frame */
     bool is_partial_spent;
-    struct hf_buf bulk; /* an incomplete message of several frames; grows only by bytes received */
+    struct hf_buf bulk; /* a long message; it has room for what has arrived, or for as much as the previous one */
+    size_t previous_bulk_bytes;
+    uint8_t header[HF_FRAME_HEADER_BYTES]; /* of the frame whose payload is arriving in `bulk` */
+    size_t n_missing;                      /* of that payload; 0 = there is no such frame */
     uint8_t bulk_type;
     bool is_bulk_open, is_bulk_spent;
 };

@@ -81,19 +81,20 @@ void hf_link_detach(struct hf_link *link, bool flush)
 
 /* ---- output -------------------------------------------------------------------------------------- */
 
-static void write_out(struct hf_link *link)
+/* Writes the output buffer, and then the rest of its last frame. */
+static void write_out(struct hf_link *link, struct hf_slice rest)
 {
     if (link->out.len == 0)
         return;
     /* After HF_E_CLOSED, on_close follows and ends the link. */
-    (void)hf_stream_write(link->stream, link->out.data, link->out.len);
-    hf_counter_add(link->p->stats[link->channel].bytes_sent, link->out.len);
+    (void)hf_stream_write_two(link->stream, hf_buf_slice(&link->out), rest);
+    hf_counter_add(link->p->stats[link->channel].bytes_sent, link->out.len + rest.len);
     link->out.len = 0;
     link->has_sent = true;
 }
 
-/* Appends the next frame of the oldest queued message to the output buffer. */
-static void frame_queued(struct hf_link *link)
+/* Writes the next frame of the oldest queued message. A loan goes to the stream without a copy. */
+static void write_queued(struct hf_link *link)
 {
     struct hf_queued *m = link->queue_head;
     size_t left = m->len - m->sent;
@@ -107,7 +108,8 @@ static void frame_queued(struct hf_link *link)
         parts[0] = hf_slice(m->bytes + m->sent, middle - m->sent);
     if (middle < end)
         parts[1] = hf_slice(m->loan.bytes.ptr + (middle - n_own), end - middle);
-    hf_frame_put(&link->out, m->type, (uint8_t)flags, link->sequence++, parts, 2);
+    hf_frame_put_before(&link->out, m->type, (uint8_t)flags, link->sequence++, parts, 1, parts[1]);
+    write_out(link, parts[1]);
     m->sent += n;
     link->queue_bytes -= n;
     if (m->sent == m->len)
@@ -118,11 +120,9 @@ void hf_link_flush(struct hf_link *link)
 {
     if (link->state == LINK_CONNECTING || link->state == LINK_DEAD)
         return;
-    write_out(link);
-    while (link->queue_head != NULL && hf_stream_queued(link->stream) < HF_LINK_WINDOW_BYTES) {
-        frame_queued(link);
-        write_out(link);
-    }
+    write_out(link, hf_slice(NULL, 0));
+    while (link->queue_head != NULL && hf_stream_queued(link->stream) < HF_LINK_WINDOW_BYTES)
+        write_queued(link);
     if (link->out.cap > HF_LINK_OUT_KEEP_BYTES)
         hf_buf_free(&link->out);
 }

@@ -115,6 +115,11 @@ struct hf_buffer_limits hf_memory_for_buffers(uint64_t there)
                                      .watch_history_bytes = hf_min_u64(there / 64, 32 * MIB)};
 }
 
+uint64_t hf_memory_for_pool(uint64_t node_bytes)
+{
+    return hf_min_u64(node_bytes / 32, 128 * MIB);
+}
+
 uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t there, uint64_t processes)
 {
     uint64_t share = (there / 8 < 64 * MIB ? 64 * MIB : there / 8) / processes;

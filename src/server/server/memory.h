@@ -16,6 +16,8 @@ uint64_t hf_memory_there(uint64_t processes);
 uint64_t hf_memory_for_replies(uint64_t clients_bytes, uint64_t there);
 /* The limits of SQL, with a share of the available memory if sql-total-memory is not set. */
 struct hf_sql_limits hf_memory_for_sql(struct hf_sql_limits settings, uint64_t there);
+/* The size of the pool of large buffers (hf_malloc_pooled). */
+uint64_t hf_memory_for_pool(uint64_t node_bytes);
 /* The budget of the state: the setting state-memory,  else a share of
  * the available memory, which is divided among the machine's `processes`. 0 means that a setting is not set. */
 uint64_t hf_memory_for_state(uint64_t state_memory, uint64_t there, uint64_t processes);

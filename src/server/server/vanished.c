@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/worker.h"
 #include "records/records.h"
+#include "server/memory.h"
 
 #include <libgen.h>
 #include <stdio.h>
@@ -73,7 +74,8 @@ static void take(struct hf_job *job)
     const struct hf_config *c = &v->server->config;
     struct hf_fs *fs = v->server->env->fs;
 
-    hf_gaps_watch(v->server->holders.limit_bytes); /* this saves a further periodic thread */
+    hf_gaps_watch(v->server->holders.limit_bytes); /* these two save a further periodic thread */
+    hf_mem_pool_tend(hf_memory_for_pool(v->server->holders.limit_bytes));
     v->is_complete = hf_census_take(v->why, sizeof v->why);
     if (!v->is_member || c->process > 0 || (v->is_complete && v->is_guarded))
         return;

@@ -511,7 +511,7 @@ int hf_propose(struct hf_proposer *p, struct hf_propose_req *req, struct hf_plan
     if (!hf_queue_takes(p->queued_bytes, bytes, p->config.queue_bytes_max))
         return HF_E_BUSY;
     former = hf_payer_use(HF_PAYER_NODE); /* the entry can outlive the request, for a member that lags */
-    if (plan->payload.cap > HF_BUF_LARGE_BYTES)
+    if (plan->payload.len >= HF_ENTRY_SHARED_BYTES)
         hf_payer_take_over(HF_PAYER_NODE, plan->payload.data);
     b = open_batch(p);
     hf_weigh(&weight, plan->op, hf_buf_slice(&plan->payload));

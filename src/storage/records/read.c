@@ -149,7 +149,7 @@ static void begin_read(struct hf_records *r, struct hf_records_read *read, const
 
     for (uint32_t i = 0; i < read->n; i++)
         length += read->blocks[i].length;
-    read->bytes = (struct hf_buf){.data = hf_malloc(length + 1), .len = length, .cap = length + 1};
+    read->bytes = (struct hf_buf){.data = hf_malloc_pooled(length + 1), .len = length, .cap = length + 1};
     read->errors = hf_calloc(read->n + 1, sizeof read->errors[0]);
     read->err = 0;
     g->records = r;

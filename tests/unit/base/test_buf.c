@@ -4,6 +4,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/payer.h"
 
 #include <errno.h>
 
@@ -232,6 +233,39 @@ START_TEST(test_prefixes)
 }
 END_TEST
 
+START_TEST(test_the_pool_is_bounded_counted_and_emptied_when_unused)
+{
+    const size_t mb = HF_POOLED_BYTES_MIN;
+    uint64_t total = hf_mem_bytes(), node = hf_payer_bytes(HF_PAYER_NODE);
+    uint32_t client = hf_payer_open(), former = hf_payer_use(client);
+    void *blocks[8], *other;
+
+    hf_mem_pool_tend(10 * mb);
+    for (int i = 0; i < 8; i++)
+        blocks[i] = hf_malloc_pooled(3 * mb);
+    ck_assert_uint_ge(hf_payer_bytes(client), 24 * mb);
+    for (int i = 0; i < 8; i++)
+        hf_free(blocks[i]);
+    ck_assert_uint_eq(hf_payer_bytes(client), 0);
+    ck_assert_uint_eq((hf_payer_bytes(HF_PAYER_NODE) - node) / mb, 9);
+
+    other = hf_malloc_pooled(mb); /* the others would waste too much */
+    ck_assert_uint_lt(hf_payer_bytes(client), 2 * mb);
+    hf_free(hf_realloc(other, 100));
+    other = hf_malloc_pooled(2 * mb);
+    ck_assert_uint_eq(hf_payer_bytes(client) / mb, 3);
+    ck_assert_uint_eq((hf_payer_bytes(HF_PAYER_NODE) - node) / mb, 6);
+    hf_mem_pool_tend(10 * mb);
+    hf_free(other);
+    hf_mem_pool_tend(10 * mb);
+    ck_assert_uint_eq((hf_mem_bytes() - total) / mb, 3);
+    hf_mem_pool_tend(0);
+    ck_assert_uint_eq(hf_mem_bytes(), total);
+    (void)hf_payer_use(former);
+    hf_payer_close(client);
+}
+END_TEST
+
 TCase *buf_case(void)
 {
     TCase *tc = tcase_create("buf");
@@ -245,6 +279,7 @@ TCase *buf_case(void)
     tcase_add_test(tc, test_reader_refuses_lying_lengths);
     tcase_add_test(tc, test_error_texts);
     tcase_add_test(tc, test_memory);
+    tcase_add_test(tc, test_the_pool_is_bounded_counted_and_emptied_when_unused);
     tcase_add_test(tc, test_prefixes);
     return tc;
 }

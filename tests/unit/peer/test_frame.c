@@ -69,11 +69,11 @@ static void draw_between(struct script *s, struct hf_prng *prng)
     }
 }
 
-static void draw_script(struct script *s, struct hf_prng *prng)
+static void draw_script(struct script *s, struct hf_prng *prng, size_t bytes_max)
 {
     hf_frame_put_preface(&s->stream);
     while (s->n < 20) {
-        struct hf_buf payload = draw_bytes(prng, 600);
+        struct hf_buf payload = draw_bytes(prng, bytes_max);
         uint8_t type = (uint8_t)hf_prng_below(prng, HF_FRAME_OWN_TYPES);
         size_t parts = 1 + hf_prng_below(prng, 5), at = 0;
 
@@ -102,7 +102,7 @@ START_TEST(test_any_chunking_gives_the_same_messages)
         struct hf_frame_reader r;
         size_t at = 0, got = 0, chunk_max = 1 + hf_prng_below(&prng, round % 3 == 0 ? 3 : 2000);
 
-        draw_script(&s, &prng);
+        draw_script(&s, &prng, round % 30 == 1 ? 80000 : 600); /* a long frame goes directly into its message */
         hf_frame_reader_init(&r, HF_PEER_FRAME_BYTES, LIMIT);
         while (at < s.stream.len) {
             size_t n = 1 + hf_prng_below(&prng, chunk_max);
@@ -165,7 +165,7 @@ START_TEST(test_no_flipped_bit_changes_a_message)
     struct hf_prng prng;
 
     hf_prng_seed(&prng, 8);
-    draw_script(&s, &prng);
+    draw_script(&s, &prng, 600);
     /* More frames behind, so that a damaged length does not merely wait for more. */
     for (int i = 0; i < 3; i++)
         script_frame(&s, HF_FRAME_KEEPALIVE, 0, hf_slice(NULL, 0));
@@ -259,6 +259,29 @@ START_TEST(test_preface_of_something_else_is_refused_by_its_first_bytes)
     ck_assert_ptr_nonnull(error_of(hf_buf_slice(&b), LIMIT, &rc));
     ck_assert_int_eq(rc, HF_E_INVALID);
     hf_buf_free(&b);
+}
+END_TEST
+
+START_TEST(test_a_flipped_bit_in_a_long_message_ends_the_stream)
+{
+    enum { BYTES = 40000 };
+    uint8_t *zeroes = hf_calloc(1, BYTES);
+    struct script s = {0};
+    struct hf_frame_reader r;
+    struct hf_frame_message m;
+
+    hf_frame_put_preface(&s.stream);
+    script_frame(&s, 1, _i == 0 ? 0 : HF_FRAME_MORE, hf_slice(zeroes, BYTES));
+    if (_i != 0)
+        script_frame(&s, 1, HF_FRAME_CONTINUED, hf_slice(zeroes, BYTES));
+    s.stream.data[_i == 1 ? 100 : s.stream.len - 1] ^= 1;
+    hf_frame_reader_init(&r, HF_PEER_FRAME_BYTES, LIMIT);
+    hf_frame_reader_input(&r, hf_buf_slice(&s.stream));
+    ck_assert_int_eq(hf_frame_reader_next(&r, &m), HF_E_INVALID);
+    ck_assert_str_eq(r.error, "wrong frame checksum");
+    hf_frame_reader_free(&r);
+    script_free(&s);
+    hf_free(zeroes);
 }
 END_TEST
 
@@ -566,6 +589,7 @@ Suite *frame_suite(void)
     tcase_add_test(t, test_no_flipped_bit_changes_a_message);
     tcase_add_loop_test(t, test_broken_rule_ends_the_stream, 0, (int)(sizeof(bad_streams) / sizeof(bad_streams[0])));
     tcase_add_test(t, test_preface_of_something_else_is_refused_by_its_first_bytes);
+    tcase_add_loop_test(t, test_a_flipped_bit_in_a_long_message_ends_the_stream, 0, 3);
     tcase_add_test(t, test_memory_follows_what_came_not_what_was_announced);
     tcase_add_test(t, test_hello_comes_back_and_no_cut_of_it_does);
     tcase_add_test(t, test_malformed_hello_is_refused);

@@ -396,6 +396,12 @@ uint32_t hf_state_level(const struct hf_state *st)
     return st->level;
 }
 
+struct hf_size hf_state_size(const struct hf_state *st)
+{
+    (void)st;
+    return (struct hf_size){0};
+}
+
 const struct hf_limit *hf_state_limit(const struct hf_state *st)
 {
     static const struct hf_limit none;
