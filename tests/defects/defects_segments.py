@@ -42,6 +42,11 @@ defect("append-seals", "R81", "an append seals a full tail at once, although its
         "        $append-seals ? seal(cx, t, p) : note_full(cx, p);\n"),
        case="schedules test_a_script_that_fails_seals_nothing")
 
+defect("block-overtakes-the-tail", "R81", "a large batch becomes a block although earlier ones are in the tail",
+       ("src/machine/topic/seal.c", "    if (p->tail_bytes != 0 || hf_store_level",
+        "    if ((p->tail_bytes != 0 && !$block-overtakes-the-tail) || hf_store_level"),
+       case="test_topic test_a_batch_that_fills_an_empty_tail_is_a_block")
+
 defect("copy-without-last-blocks", "R82", "a copy counts as verified without the blocks that came after the rounds",
        ("src/shard/snapshot/target.c", "    if (s->config.records == NULL) {\n        set_verified(s);",
         "    if (s->config.records == NULL || $copy-without-last-blocks) {\n        set_verified(s);"),

@@ -73,7 +73,8 @@ static const char *find_shortage(struct hf_store *s, struct hf_slice topic)
 }
 
 static enum hf_kafka_error append(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p,
-                                  struct hf_slice bytes, bool is_keyed, bool has_space, struct appended *out)
+                                  struct hf_slice bytes, bool is_keyed, bool has_space, bool is_final,
+                                  struct appended *out)
 {
     enum hf_kafka_error error;
     struct hf_batch batch;
@@ -101,7 +102,7 @@ static enum hf_kafka_error append(struct hf_apply_ctx *cx, const struct topic *t
             fence_add_gap(cx, p, end);
         if (batch.attributes & HF_BATCH_TRANSACTIONAL)
             transaction_note(cx, p, &batch);
-        offset = tail_append(cx, t, p, bytes, time);
+        offset = (is_final ? partition_append_final : tail_append)(cx, t, p, bytes, time);
         partition_put(cx, p);
         partition_report(cx, t, p->index);
         hf_feed_append(cx->feed, (uint32_t)batch.count, (uint32_t)bytes.len);
@@ -130,7 +131,7 @@ TOPIC_APPLY(topic_apply_append)
 
         if (((t.id != 0 && hf_slice_eq(name, topic_name(&t))) || topic_require(cx->store, name, &t, &problem)) &&
             partition_require(cx->store, &t, index, &p, &problem) && !hold_refuses(cx->store, &t, &p, &problem))
-            problem.error = append(cx, &t, &p, batch, is_keyed, find_shortage(cx->store, name) == NULL, &result);
+            problem.error = append(cx, &t, &p, batch, is_keyed, find_shortage(cx->store, name) == NULL, true, &result);
         hf_reply_array(out, 4);
         hf_reply_int(out, problem.error);
         hf_reply_int(out, result.offset);
@@ -344,7 +345,8 @@ static void produce(struct hf_apply_ctx *cx, const struct produce *r, struct hf_
         cx->is_refused = true;
     } else if (leaves_slot(cx, &t, &p)) {
         hf_reply_error(out, HF_ERR_CROSSSLOT);
-    } else if ((error = append(cx, &t, &p, batch, (r->flags & PRODUCE_HAS_KEY) != 0, true, &result)) != HF_KAFKA_NONE) {
+    } else if ((error = append(cx, &t, &p, batch, (r->flags & PRODUCE_HAS_KEY) != 0, true, false, &result)) !=
+               HF_KAFKA_NONE) {
         cx->is_refused |= error == HF_KAFKA_NOT_ENOUGH_REPLICAS;
         hf_reply_error(out, error == HF_KAFKA_NOT_ENOUGH_REPLICAS ? "NOREPLICAS " HF_TOPIC_LACKS_REPLICAS
                                                                   : "ERR " NEEDS_KEY);

@@ -1,7 +1,7 @@
 /* seal.c: appends batches to the tail of a partition, and turns a full tail into blocks of a segment.
  *
- * Files have no undo, so only the end of an entry seals. The list of full tails is part of the state: a script that
- * fails takes its additions back, and all nodes seal at the same entry. */
+ * Files have no undo, so a command that can be undone leaves the sealing to the end of its entry. The list of full
+ * tails is part of the state: a script that fails takes its additions back, and all nodes seal at the same entry. */
 #include "topic/state.h"
 
 #include "base/mem.h"
@@ -67,28 +67,37 @@ static void note_full(struct hf_apply_ctx *cx, struct partition *p)
     p->is_full = true;
 }
 
-int64_t tail_append(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p, struct hf_slice batch,
-                    int64_t append_time)
+/* Copies the batch to `out` with its offset and time, and counts it in the partition. Returns its base offset. */
+static int64_t place_batch(struct hf_apply_ctx *cx, struct partition *p, struct hf_slice batch, int64_t append_time,
+                           uint8_t *out)
 {
-    uint8_t *item = hf_malloc(8 + batch.len);
     int64_t base = p->end;
     struct hf_batch header;
 
     (void)hf_batch_parse(batch, &header);
-    hf_store_u64(item, (uint64_t)cx->now_ms);
-    memcpy(item + 8, batch.ptr, batch.len);
-    hf_batch_set_base_offset(item + 8, base);
+    memcpy(out, batch.ptr, batch.len);
+    hf_batch_set_base_offset(out, base);
     if (append_time >= 0)
-        hf_batch_set_append_time(item + 8, append_time);
+        hf_batch_set_append_time(out, append_time);
     p->end += (int64_t)header.last_offset_delta + 1;
-    hf_store_stream_add(cx->store, PART(p, PART_TAIL), cx->revision, (uint64_t)p->end - 1,
-                        hf_slice(item, 8 + batch.len));
-    hf_free(item);
     if (p->bytes == 0)
         p->oldest_ms = cx->now_ms;
     if (p->opened_ms == 0)
         p->opened_ms = cx->now_ms > 0 ? cx->now_ms : 1;
     p->bytes += (int64_t)batch.len;
+    return base;
+}
+
+int64_t tail_append(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p, struct hf_slice batch,
+                    int64_t append_time)
+{
+    uint8_t *item = hf_malloc(8 + batch.len);
+    int64_t base = place_batch(cx, p, batch, append_time, item + 8);
+
+    hf_store_u64(item, (uint64_t)cx->now_ms);
+    hf_store_stream_add(cx->store, PART(p, PART_TAIL), cx->revision, (uint64_t)p->end - 1,
+                        hf_slice(item, 8 + batch.len));
+    hf_free(item);
     p->tail_bytes += (int64_t)batch.len;
     if (!p->is_full && p->tail_bytes >= full_bytes(cx->store, t, p))
         note_full(cx, p);
@@ -161,33 +170,55 @@ static uint64_t find_open_segment(struct hf_store *s, const struct partition *p,
     return n;
 }
 
+static void add_block(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p, struct hf_buf *bytes,
+                      int64_t first_ms, int64_t last_ms)
+{
+    struct segment g;
+    uint64_t rank = find_open_segment(cx->store, p, &g);
+    bool is_new = g.id == 0;
+
+    if (p->opened_ms == 0)
+        p->opened_ms = first_ms;
+    segment_add_block(cx, p, &g, bytes, first_ms, last_ms);
+    g.is_closed = g.file_bytes >= segment_bytes_max(cx->store, t);
+    if (g.is_closed)
+        p->opened_ms = 0;
+    segment_put(cx, p, rank, &g, is_new);
+}
+
+/* The end of the entry would only take such a batch out of the store again. */
+int64_t partition_append_final(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p,
+                               struct hf_slice batch, int64_t append_time)
+{
+    struct hf_buf block = {.len = batch.len, .cap = batch.len};
+    int64_t base;
+
+    if (p->tail_bytes != 0 || hf_store_level(cx->store) < HF_LEVEL_WHOLE_BLOCKS ||
+        (int64_t)batch.len < full_bytes(cx->store, t, p) ||
+        (batch.len < HF_SEGMENT_FILE_BYTES && are_files_charged(cx->store)))
+        return tail_append(cx, t, p, batch, append_time);
+    HF_ASSERT(!hf_store_may_undo(cx->store));
+    block.data = hf_malloc(batch.len);
+    base = place_batch(cx, p, batch, append_time, block.data);
+    add_block(cx, t, p, &block, cx->now_ms, cx->now_ms);
+    return base;
+}
+
 static void seal(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p)
 {
     struct gather next = {.block_bytes = topic_block_bytes(cx->store, t), .left = p->tail_bytes};
 
     if (tail_is_kept(cx->store, p))
         return;
-    /* The size of a tenant grows only here, after the requests of the entry have been checked against its limit. */
+    /* A tenant pays for each file, and this comes after the requests have been checked against its limit. */
     if (are_files_charged(cx->store) && next.block_bytes < HF_SEGMENT_FILE_BYTES)
         next.block_bytes = HF_SEGMENT_FILE_BYTES;
     while (next.left > 0) {
-        struct segment g;
-        uint64_t rank;
-        bool is_new;
-
         hf_buf_reserve(&next.bytes, (size_t)(next.left < 2 * next.block_bytes ? next.left : 2 * next.block_bytes));
         hf_store_items_walk(cx->store, PART(p, PART_TAIL), next.rank, UINT64_MAX, false, gather_batch, &next);
         if (next.bytes.len == 0) /* the store has failed */
             break;
-        rank = find_open_segment(cx->store, p, &g);
-        is_new = g.id == 0;
-        if (p->opened_ms == 0)
-            p->opened_ms = next.first_ms;
-        segment_add_block(cx, p, &g, &next.bytes, next.first_ms, next.last_ms);
-        g.is_closed = g.file_bytes >= segment_bytes_max(cx->store, t);
-        if (g.is_closed)
-            p->opened_ms = 0;
-        segment_put(cx, p, rank, &g, is_new);
+        add_block(cx, t, p, &next.bytes, next.first_ms, next.last_ms);
     }
     hf_buf_free(&next.bytes);
     hf_store_del(cx->store, PART(p, PART_TAIL));

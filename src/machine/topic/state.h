@@ -299,6 +299,9 @@ bool hold_refuses(struct hf_store *s, const struct topic *t, const struct partit
 /* Appends a valid batch to the tail and returns its base offset. append_time is -1, or replaces its timestamps. */
 int64_t tail_append(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p, struct hf_slice batch,
                     int64_t append_time);
+/* The same for a command that is never undone. A batch that would fill an empty tail becomes a block instead. */
+int64_t partition_append_final(struct hf_apply_ctx *cx, const struct topic *t, struct partition *p,
+                               struct hf_slice batch, int64_t append_time);
 /* The size at which a segment is closed. */
 int64_t segment_bytes_max(struct hf_store *s, const struct topic *t);
 /* Reports whether the tail stays in the store, because a file for it would enlarge an overfull tenant. */

@@ -73,6 +73,8 @@ void hf_store_end(struct hf_store *s, struct hf_slice entry_bytes);
 void hf_store_save(struct hf_store *s);
 void hf_store_undo(struct hf_store *s);
 void hf_store_keep(struct hf_store *s);
+/* Reports whether a savepoint is set. */
+bool hf_store_may_undo(const struct hf_store *s);
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 

@@ -296,6 +296,11 @@ static void put_back(struct hf_store *s, struct row *was)
     row_free(was);
 }
 
+bool hf_store_may_undo(const struct hf_store *s)
+{
+    return s->cache.undo.is_open;
+}
+
 void hf_store_undo(struct hf_store *s)
 {
     struct undo *u = &s->cache.undo;

@@ -208,6 +208,11 @@ void hf_store_undo(struct hf_store *s)
     end_savepoint(s, s->saved);
 }
 
+bool hf_store_may_undo(const struct hf_store *s)
+{
+    return s->saved != NULL;
+}
+
 /* The copies are thrown away, by way of the state. */
 void hf_store_keep(struct hf_store *s)
 {

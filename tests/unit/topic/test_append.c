@@ -1,6 +1,7 @@
 /* test_append.c: appends, idempotent producers, and sealing. */
 #include "suites.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 static const char *offer(int64_t producer, int16_t epoch, int32_t sequence, const char *text)
@@ -162,6 +163,37 @@ START_TEST(test_an_entry_seals_a_large_tail_into_several_blocks)
 }
 END_TEST
 
+/* The batches alternate around the size of a full tail. Level 8 makes the same blocks, at the end of each entry. */
+START_TEST(test_a_batch_that_fills_an_empty_tail_is_a_block)
+{
+    static const int sizes[] = {1000, 1000, 10, 1000, 2000, 500, 500, 1000};
+    static const uint32_t n_blocks[] = {1, 2, 2, 3, 4, 4, 5, 6};
+    int64_t p = new_producer();
+
+    entry_begin();
+    hf_store_setting_put(fx.store, hf_slice_str("level"), hf_slice_str(_i == 0 ? "8" : "9"));
+    entry_end();
+    set_cluster("topic-block-bytes", "1kb");
+    expect("OK", "HF.TOPIC CREATE t SET segment.bytes 3000");
+    for (int i = 0; i < 8; i++) {
+        char reply[32];
+
+        batch((struct by){p, 0, i, 0}, "%0*d", sizes[i], i);
+        snprintf(reply, sizeof reply, "[[0 %d -1 0]]", i);
+        expect(reply, "_produce t 0 0 @");
+        expect(reply, "_produce t 0 0 @"); /* a repetition stores nothing */
+        ck_assert_uint_eq(fx.files.n_blocks, n_blocks[i]);
+    }
+    ck_assert_uint_eq(count_segments(), 3);
+    ck_assert_uint_eq(strlen(records(0, false)), 7010 + 8 * 3 - 1);
+    batch((struct by){0}, "%0900d", 0);
+    set_cluster("topic-block-bytes", "900");
+    expect("[[0 8 -1 0] [0 9 -1 0]]", "_produce t 0 0 @ t 0 0 @");
+    ck_assert_uint_eq(fx.files.n_blocks, 8);
+    expect_part("first 0 stable 10 end 10", "HF.TOPIC OFFSETS t");
+}
+END_TEST
+
 START_TEST(test_evenly_loaded_partitions_seal_at_different_times)
 {
     set_cluster("topic-block-bytes", "1kb");
@@ -202,6 +234,7 @@ void add_append_tests(TCase *tc)
     tcase_add_test(tc, test_a_producer_outlives_its_topic);
     tcase_add_test(tc, test_a_script_that_fails_leaves_nothing);
     tcase_add_test(tc, test_an_entry_seals_a_large_tail_into_several_blocks);
+    tcase_add_loop_test(tc, test_a_batch_that_fills_an_empty_tail_is_a_block, 0, 2);
     tcase_add_test(tc, test_evenly_loaded_partitions_seal_at_different_times);
     tcase_add_test(tc, test_an_entry_may_delete_the_topic_that_it_has_filled);
 }
