@@ -28,17 +28,20 @@ PERFORMANCE = "docs/operate/performance.md"
 OTHER_PAGES = {"figures": "README.md", "zones": "docs/operate/zones.md", "threads": "docs/operate/threads.md",
                "archive": "docs/operate/archive.md", "moving": "docs/use/moving-from-redis.md",
                "hits": "docs/use/caching.md", "sizing": "docs/operate/shards.md", "shards": "docs/operate/shards.md",
-               "neighbours": "docs/operate/rates.md", "tenant-keys": "docs/operate/tenants.md"}
+               "neighbours": "docs/operate/rates.md", "tenant-keys": "docs/operate/tenants.md",
+               "records": "docs/internals/tuning.md"}
 # What only the scripts print: details, and figures that mostly show the variation of a shared machine.
 OMITTED_BLOCKS = {"commands", "tenant-rates"}
 OMITTED_COLUMNS = {
     "peers": "Rate|Busiest thread",
+    "records": "Leader's.*|Its gain|MB/s|Their gain",
     "sizes": "Bytes.*|Restart.*",
     "distance": "Sync",
     "neighbours": "Round trip|Sync|p99|Busy rate alone|Rate kept",
     "scaling": "Against.*|Quota.*"}
 OMITTED_ROWS = {
     "peers": r"1 client\|",
+    "records": "pause|16 KiB|partitions|compressed",
     "threads": "TLS",
     "archive": "^Processor",
     "moving": "of 1,000,000",
@@ -79,6 +82,7 @@ SECTIONS = {
     "extension": Section("sqlite_extension", "--build {build} django", "--smoke", "cc strace psql pg_config"),
     "sizes": Section("keys", "sizes --build {build}", "--seconds 0.05 --sizes 1000,3000"),
     "tenants": Section("crowd", "--build {build} --parts keys", "--keys 1000 --requests 1000 --turns 1"),
+    "records": Section("records", "--build {build}", "--turns 1 --seconds 0.2", "kcat"),
     "topics": Section("topics", "--build {build} small moving",
                       "--runs 1 --seconds 2 --warm-megabytes 0 --moved-records 20000", "nats-server kcat")}
 
