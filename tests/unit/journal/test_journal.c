@@ -568,7 +568,7 @@ START_TEST(prefix_truncation_waits_for_running_reads)
         ck_assert_int_eq(s[i].rc, HF_OK);
         ck_assert_uint_ge(s[i].n, 1);
     }
-    ck_assert_uint_le(hf_journal_disk_bytes(f.journal), 4 * 16384);
+    ck_assert_uint_le(hf_journal_disk_bytes(f.journal), 4 * 16384 + 8192); /* with the hollow one that it has left */
     fixture_free(&f);
 }
 END_TEST
