@@ -78,6 +78,11 @@ static void work(struct hf_records_read *read)
     struct job *job = read->data;
     struct hf_filling *f = &job->filling;
 
+    if (f->out.buf.len == 0) {
+        if (job->filler->form->is_poll) /* its reply is the blocks, and no more than the state has returned */
+            hf_buf_reserve_pooled(&f->out.buf, read->bytes.len + hf_reader_left(&job->rest));
+        hf_reply_array(&f->out, job->n_in_step + job->n_left);
+    }
     f->block = read->bytes.data;
     f->block_err = read->errors;
     for (uint32_t i = 0; i < job->n_in_step && !f->has_failed && hf_fetched_read(&job->rest, &f->fetched); i++) {
@@ -95,8 +100,8 @@ static void work(struct hf_records_read *read)
 
 /* ---- the loop ------------------------------------------------------------------------------------ */
 
-/* Selects the partitions of the next step and lists their blocks. Returns the size of those. */
-static uint64_t plan_step(struct job *job)
+/* Selects the partitions of the next step and lists their blocks. */
+static void plan_step(struct job *job)
 {
     struct hf_reader in = job->rest;
     struct hf_fetched fetched;
@@ -114,7 +119,6 @@ static uint64_t plan_step(struct job *job)
             bytes += piece.block.length;
         }
     }
-    return bytes;
 }
 
 static bool must_decompress(const struct job *job)
@@ -197,19 +201,13 @@ static void start_step(struct job *job)
 static void begin_attempt(struct job *job)
 {
     struct hf_filling *f = &job->filling;
-    uint64_t block_bytes;
-    uint32_t n = 0;
 
     job->rest = hf_reader(hf_buf_slice(&job->req->reply.buf));
-    (void)hf_fetched_begin(&job->rest, &n);
-    job->n_left = n;
+    (void)hf_fetched_begin(&job->rest, &job->n_left);
     hf_reply_free(&f->out);
     hf_reply_free(&f->failure);
     *f = (struct hf_filling){.args = &job->req->args, .scratch = f->scratch};
-    block_bytes = plan_step(job);
-    if (job->filler->form->is_poll) /* its reply is the blocks, and no more than the state has returned */
-        hf_buf_reserve_pooled(&f->out.buf, block_bytes + job->req->reply.buf.len);
-    hf_reply_array(&f->out, n);
+    plan_step(job);
 }
 
 /* Other partitions may receive records meanwhile, so only a consumer of one partition waits as long as it has asked. */
@@ -241,7 +239,7 @@ static void on_read(struct hf_records_read *read)
         if (read->errors[i] == HF_E_NOENT || read->errors[i] == HF_E_CORRUPT) /* a deletion first shortens the file */
             job->missing_segment = read->blocks[i].segment;
     if (job->n_left > 0 && !job->filling.has_failed && !b->is_stopped) {
-        (void)plan_step(job);
+        plan_step(job);
         start_step(job);
         return;
     }
