@@ -591,7 +591,7 @@ END_TEST
 
 START_TEST(many_silent_ones_keep_nobody_out)
 {
-    unsigned closed = 0;
+    static unsigned closed = 0; /* the teardown closes the streams */
     struct hf_stream *s;
 
     for (unsigned i = 0; i < HF_TLS_UNFINISHED_MAX + 10; i++)
