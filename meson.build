@@ -14,6 +14,9 @@ add_project_arguments(cc.get_supported_arguments(
   '-Wconversion', '-Wno-sign-conversion', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes',
   '-Wswitch-enum', '-Wundef', '-Wvla', '-Wformat=2', '-Wcast-align', '-Wimplicit-fallthrough',
   '-fno-strict-aliasing', '-fsigned-char'), language: 'c')
+if cc.get_id() == 'clang' # the rows of tables omit their last fields, and have strings of several lines
+  add_project_arguments('-Wno-missing-field-initializers', '-Wno-string-concatenation', language: 'c')
+endif
 if get_option('optimization') != '3'
   add_project_arguments('-fno-omit-frame-pointer', language: 'c') # for profilers; it takes 3 % of the instructions
 elif get_option('buildtype') == 'release'

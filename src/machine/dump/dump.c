@@ -495,7 +495,7 @@ const struct hf_command hf_commands_dump[] = {
         .level = HF_LEVEL_MRESTORE,
         .arity = -5,
         .flags = HF_CMD_WRITE | HF_CMD_DENYOOM,
-        .keys = {2, -1, 3},
+        .keys = {2, -1, 3, 0, 0, 0},
         .plan = plan_mrestore,
         .apply = apply_restore,
         .doc = {.group = HF_GROUP_GENERIC,
