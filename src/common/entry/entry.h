@@ -134,6 +134,8 @@ enum hf_level {
     HF_LEVEL_PENDING = 9,       /* indexes of pending stream entries; consumer groups need fewer lookups */
     HF_LEVEL_MRESTORE = 9,      /* one RESTORE of the log can have several keys */
     HF_LEVEL_WHOLE_BLOCKS = 9,  /* a batch that fills an empty tail becomes a block at once */
+    HF_LEVEL_FUNCTIONS = 9,     /* CALL in SQL; the outcomes of calls in the summaries of transactions */
+    HF_LEVEL_TIMERS = 9,        /* HF.TIMER */
     HF_LEVEL_FLOOR = 8,         /* that of the previous release; lower levels are only replayed */
     HF_LEVEL_MAX = 9            /* what this release supports */
 };
