@@ -435,10 +435,10 @@ void hf_write_job_run(struct hf_write_job *job)
         result->pragma = hf_engine_take_pragma(job->engine);
         result->is_barrier |= result->pragma == HF_ENGINE_PRAGMA_OFF ||
                               (result->pragma == HF_ENGINE_PRAGMA_ON && caller.migration == HF_ENGINE_MIGRATES);
-        result->is_barrier |= job->is_cautious && result->is_conditional;
+        job->conditionals_max -= result->is_conditional;
         held_bytes += result->plan.payload.len + result->reply.buf.len;
         goes_on = result->error == 0 && !result->is_refused && !result->is_barrier && !result->stays_open &&
-                  end_ns < turn_end_ns && held_bytes < HF_WRITE_HELD_BYTES &&
+                  job->conditionals_max != 0 && end_ns < turn_end_ns && held_bytes < HF_WRITE_HELD_BYTES &&
                   hf_engine_overlay_bytes(job->engine) < HF_WRITE_HELD_BYTES;
         atomic_store_explicit(&job->n_finished, i + 1, memory_order_release);
     }

@@ -100,7 +100,7 @@ struct hf_write_job {
     struct hf_sql_room room;
     struct hf_sql_allowance allowance; /* of a tenant's database */
     bool shrinks;                      /* finally free the caches */
-    bool is_cautious;                  /* a conditional plan is a barrier */
+    uint32_t conditionals_max;         /* it ends after this many conditional plans */
     struct hf_dialect_members voters;  /* hf_engine_caller.voters */
     uint64_t term;
     uint32_t level;                     /* the feature level of the cluster */

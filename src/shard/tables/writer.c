@@ -9,6 +9,10 @@
  * did not change the pages as planned, all later ones miss. The writer then waits for their fates, drops the overlay
  * and runs them again: the rewind. None of them was answered.
  *
+ * The window limits the unapplied conditional writes, and so the work that a decline wastes. It shrinks by half of the
+ * writes that were wasted, and grows with those that are applied. At any rate of declines, the conditional writes that
+ * run again are therefore about half as many as those that are applied, or fewer.
+ *
  * A request with VACUUM is not answered when it is applied. It returns to the queue, once for each step of the work.
  *
  * As in dispatch, callbacks record what has happened, and one task takes the next steps. */
@@ -36,8 +40,10 @@
 #define QUEUE_BYTES_MAX (UINT64_C(1) << 30)
 /* While the results of all unanswered requests have this size, each writer runs one job at a time. */
 #define ALL_HELD_BYTES (2 * HF_WRITE_HELD_BYTES)
-/* After a declined command has made others miss, each conditional command is a barrier for this long. */
-#define CAUTION_MS 1000u
+/* A window of this size does not limit the writes. */
+#define WINDOW_MAX 1024u
+/* The window grows by one after this many conditional writes are applied. */
+#define WINDOW_GROWTH_WRITES 4u
 /* After this time, a request is interrupted if its client has gone, or if a disk has become full. */
 #define LONG_MS 100u
 /* The thread counts as hung if it makes no progress for sql-statement-timeout and this time. */
@@ -90,6 +96,8 @@ static void drop_result(struct hf_sql_writer *s, struct hf_write *w)
 {
     if (s->all->checked == w)
         s->all->checked = NULL;
+    s->n_conditional -= w->is_in_window;
+    w->is_in_window = false;
     s->held_bytes -= w->held_bytes;
     s->all->held_bytes -= w->held_bytes;
     w->held_bytes = 0;
@@ -222,11 +230,28 @@ void hf_sql_writer_break(struct hf_sql_writer *s)
     hf_sql_writer_wake(s);
 }
 
+/* The number of further conditional writes that may run. */
+static uint32_t window_room(const struct hf_sql_writer *s)
+{
+    if (s->window == WINDOW_MAX)
+        return UINT32_MAX;
+    return s->window > s->n_conditional ? s->window - s->n_conditional : 0;
+}
+
+static void widen_window(struct hf_sql_writer *s)
+{
+    if (s->window < WINDOW_MAX && ++s->n_toward_growth % WINDOW_GROWTH_WRITES == 0)
+        s->window++;
+}
+
 /* The write has run, and does not happen as planned. If that recurs, later writes must not run many times each. */
 static void decline(struct hf_sql_writer *s, const struct hf_write *w)
 {
-    if (next_write(w) != s->waiting)
-        s->cautious_until_ms = hf_sql_writer_now_ms(s) + CAUTION_MS;
+    uint32_t n_wasted = 0;
+
+    for (w = next_write(w); w != s->waiting && n_wasted < s->window - 1; w = next_write(w))
+        n_wasted++;
+    s->window -= (n_wasted + 1) / 2;
     hf_sql_writer_break(s);
 }
 
@@ -307,6 +332,8 @@ static void on_applied(struct hf_sql_writer *s, struct hf_write *w, struct hf_sl
     } else if (result->number != 0) {
         s->applied = result->number;
         s->sum = result->sum;
+        if (result->is_conditional)
+            widen_window(s);
     }
     if (hf_page_write_of(&w->request) != NULL && !take_commit_reply(s, w, reply))
         return;
@@ -549,6 +576,8 @@ static void collect(struct hf_sql_writer *s, bool is_done)
         hf_payer_take_over(hf_lane_payer(w->req->lane), result->plan.payload.data);
         hf_payer_take_over(hf_lane_payer(w->req->lane), result->reply.buf.data);
         w->stage = HF_WRITE_RAN;
+        w->is_in_window = result->is_conditional;
+        s->n_conditional += w->is_in_window;
         w->held_bytes = result->plan.payload.len + result->reply.buf.len;
         s->held_bytes += w->held_bytes;
         s->all->held_bytes += w->held_bytes;
@@ -643,8 +672,9 @@ static bool may_run(struct hf_sql_writer *s)
     if (s->waiting == NULL || (s->open.lane != NULL && !s->waiting->request.continues))
         return false;
     if (first_write(s) != s->waiting)
-        return !s->has_barrier && !runs_alone(&s->waiting->request) && s->held_bytes < HF_WRITE_HELD_BYTES &&
-               s->all->held_bytes < ALL_HELD_BYTES && s->job.overlay_bytes < HF_WRITE_HELD_BYTES;
+        return !s->has_barrier && !runs_alone(&s->waiting->request) && window_room(s) != 0 &&
+               s->held_bytes < HF_WRITE_HELD_BYTES && s->all->held_bytes < ALL_HELD_BYTES &&
+               s->job.overlay_bytes < HF_WRITE_HELD_BYTES;
     s->has_barrier = false;
     return hf_sql_writers_settle(s->all);
 }
@@ -781,7 +811,7 @@ static void start_job(struct hf_sql_writer *s)
     job->limits = *s->all->limits;
     job->resets = s->needs_reset;
     copy_room(s, job);
-    job->is_cautious = now_ms < s->cautious_until_ms;
+    job->conditionals_max = window_room(s);
     job->level = hf_state_level(s->all->parts.state);
     job->voters = hf_versions_of_voters(s->all->versions);
     job->term = s->all->term;
@@ -980,6 +1010,7 @@ void hf_sql_writer_init(struct hf_sql_writer *s)
     s->step_task = (struct hf_task){.data = s, .cb = on_step};
     s->timer = (struct hf_timer){.data = s, .cb = on_timer};
     s->thread_job = (struct hf_job){.data = s, .run = run_job, .done = on_job_done};
+    s->window = WINDOW_MAX;
     s->job.env = s->all->parts.env;
     s->job.node_id = s->all->parts.node_id;
 }

@@ -39,6 +39,7 @@ struct hf_write {
     uint64_t held_bytes;         /* its part of the writer's */
     struct hf_sql_stream stream; /* of the request */
     bool is_abandoned;           /* its client has gone */
+    bool is_in_window;           /* it counts in n_conditional */
     bool has_overtaken;          /* an older write, as it was its user's turn */
     struct hf_reply reply;       /* while it is vacuuming */
     bool is_partly_applied;      /* it is vacuuming, and had other statements */
@@ -219,11 +220,13 @@ struct hf_sql_writer {
     uint64_t applied;        /* the number of the engine's last change that is applied */
     struct hf_pages_sum sum; /* after that change */
     uint64_t epoch;
-    bool is_broken;     /* it has a change that did not happen; nothing runs or is proposed until the rewind */
-    bool needs_reset;   /* the next job drops it */
-    bool needs_tidying; /* a job is due even without requests, to release memory and files */
-    bool has_barrier;   /* nothing runs until all proposed writes have ended */
-    uint64_t cautious_until_ms;
+    bool is_broken;         /* it has a change that did not happen; nothing runs or is proposed until the rewind */
+    bool needs_reset;       /* the next job drops it */
+    bool needs_tidying;     /* a job is due even without requests, to release memory and files */
+    bool has_barrier;       /* nothing runs until all proposed writes have ended */
+    uint32_t n_conditional; /* the conditional writes that have run and have not ended */
+    uint32_t window;        /* their limit; at least 1 */
+    uint32_t n_toward_growth;
 
     bool is_busy; /* the thread has `job`, or that of the sender or the lookup */
     struct hf_job thread_job;
