@@ -103,7 +103,7 @@ def test_compose():
 
 
 def test_one_container_with_mapped_ports():
-    page = read("docs/use/testing.md")
+    page = read("docs/operate/kubernetes.md")
     ports = [f"127.0.0.1:{outer}:{inner}" for outer, inner in enumerate((7379, 8080, 8379, 9092), 31001)]
     with contextlib.closing(Host()) as host:
         one = {"environment": dict(re.findall(r"(?m)^    (HOLDFAST_\w+)=(\S+)$", page)), "ports": ports}
