@@ -71,7 +71,8 @@ LAYERS = {
         "transaction": "acl batch group topic command store entry",
         "script": "acl common types command store resp rdb entry",
         "sql": "acl types command coord pipeline store",
-        "placement": "acl command common coord group sql store topic transaction entry",
+        "timer": "acl command sql store topic",
+        "placement": "acl command common coord group sql store timer topic transaction entry",
         "tenant": "acl command common coord records sql store topic",
         "export": "acl command dump engine inspect rdb records script store stream topic",
         "apply": "command common placement records sql store topic entry trace",
@@ -97,13 +98,14 @@ LAYERS = {
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
         "split": "apply command common consensus datadir dispatch integrity members mesh placement propose",
         "reaper": "apply command dispatch mesh tenant",
+        "timers": "acl broker command sql timer topic",
         "replica": "split apply command consensus datadir dispatch integrity members operate propose proxy resp tenant "
                    "snapshot store broker compactor records tier archiver evictor quota tables distributor mesh "
-                   "placement reaper route entry",
+                   "placement reaper route timers entry",
     },
     "front": {
         "local": "mesh common placement script coord dump group sql stream topic transaction types command store resp "
-                 "acl tenant entry",
+                 "acl tenant timer entry",
         "client": "acl audit command common dispatch local pipeline sql store tls uv mesh",
         "load": "command dispatch sql acl",
         "notify": "acl command local dispatch mesh store entry",

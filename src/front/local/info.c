@@ -22,6 +22,7 @@
 #include "local/route.h"
 #include "local/rows.h"
 #include "store/size.h"
+#include "timer/timer.h"
 #include "types/types.h"
 
 #include <inttypes.h>
@@ -543,6 +544,19 @@ static void put_sql(struct info *info)
     hf_stats_values(info->st->stats, "sql_", put_metric, info);
 }
 
+static void put_timers(struct info *info)
+{
+    struct hf_timer_metrics m = hf_timer_metrics(info->st->stats);
+
+    for (unsigned i = 0; i < HF_TIMER_STATES; i++)
+        hf_buf_printf(&info->text, "timers_%s:%" PRId64 "\r\n", hf_timer_state_names[i],
+                      hf_gauge_get(m.timers[0][i]) + hf_gauge_get(m.timers[1][i]));
+    put_metric(info, "timers_failing_in_tenants", hf_gauge_get(m.timers[1][HF_TIMER_FAILING]));
+    put_metric(info, "timers_held_in_tenants", hf_gauge_get(m.timers[1][HF_TIMER_HELD]));
+    put(info, "timers_fired", hf_counter_since_mark(m.firings));
+    put(info, "timers_failures", hf_counter_since_mark(m.failures));
+}
+
 /* The only label is the command. */
 static void put_crossing(void *data, const char *labels, uint64_t n)
 {
@@ -618,6 +632,7 @@ static const struct info_section {
     {"keyspace", "Keyspace", true, put_keyspace},
     {"topics", "Topics", true, put_topics},
     {"sql", "SQL", true, put_sql},
+    {"timers", "Timers", true, put_timers},
     {"store", "Store", true, put_store},
     {"raft", "Raft", true, put_raft},
     {"members", "Members", true, put_members},
@@ -756,6 +771,12 @@ void hf_read_realm_info(struct hf_read_ctx *cx, const struct hf_args *args, stru
         put(&info, "cluster_enabled", 0);
     if (begin_section(&info, args, "Keyspace"))
         put_keyspace(&info);
+    if (begin_section(&info, args, "Timers")) {
+        struct hf_timer_ranges timers = hf_timer_queue_ranges(cx->store, 0);
+
+        for (unsigned i = 0; i < HF_TIMER_STATES; i++)
+            hf_buf_printf(&info.text, "timers_%s:%" PRIu64 "\r\n", hf_timer_state_names[i], timers.n[i]);
+    }
     hf_reply_verbatim(out, hf_buf_slice(&info.text));
     hf_buf_free(&info.text);
 }

@@ -6,6 +6,7 @@
 #include "command/carrier.h"
 #include "command/ops.h"
 #include "command/stored_map.h"
+#include "command/timer_ops.h"
 #include "store/lease_keys.h"
 
 /* Of each list in hf_caller.related. */
@@ -20,7 +21,9 @@ bool hf_command_needs_caller(const struct hf_command *row)
     if (row->doc.group == HF_GROUP_SQL)
         return !(row->flags & HF_CMD_SQL) && strcmp(row->name, "sql.pages|check") == 0;
     return row->doc.group == HF_GROUP_HOLDFAST &&
-           ((row->flags & HF_CMD_COMMON) || row->op == HF_OP_LEASE_ATTACH || row->op == HF_OP_LOCK);
+           ((row->flags & HF_CMD_COMMON) || row->op == HF_OP_LEASE_ATTACH || row->op == HF_OP_LOCK ||
+            row->op == HF_OP_TIMER_SET ||
+            ((row->flags & HF_CMD_READ) && hf_has_prefix_str(hf_slice_str(row->name), "hf.timer|")));
 }
 
 struct hf_caller hf_caller_open(struct hf_store *s, struct hf_slice name, const char *command)
@@ -51,6 +54,13 @@ bool hf_caller_is_confined(struct hf_caller *c)
         c->is_unconfined = hf_acl_reaches_all(c->rules, c->row, "");
     }
     return !c->is_unconfined;
+}
+
+bool hf_caller_may_read(const struct hf_caller *c, struct hf_slice key)
+{
+    size_t prefix_len;
+
+    return c->is_unconfined || acl_reaches(c->rules, c->row, key, HF_ACCESS_READ, &prefix_len);
 }
 
 bool hf_caller_sees_topic(struct hf_caller *c, struct hf_slice topic)

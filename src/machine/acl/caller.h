@@ -1,6 +1,6 @@
 /* caller.h: permissions that depend on the state, for commands that reach keys or topics without naming them: those of
- * leases and sessions, and HF.TOPIC LIST. They apply from HF_LEVEL_OWNERS. The results are equal on all nodes. For the
- * thread that has the store, unless a function takes no store. */
+ * leases, sessions and timers, and HF.TOPIC LIST. They apply from HF_LEVEL_OWNERS. The results are equal on all nodes.
+ * For the thread that has the store, unless a function takes no store. */
 #ifndef HF_ACL_CALLER_H
 #define HF_ACL_CALLER_H
 
@@ -29,6 +29,9 @@ struct hf_caller hf_caller_open(struct hf_store *s, struct hf_slice name, const 
 void hf_caller_close(struct hf_caller *c);
 /* Reports whether there is a key that the user may not access with the command. */
 bool hf_caller_is_confined(struct hf_caller *c);
+/* Reports whether the user may read this key with the command. Call hf_caller_is_confined first; this function does not
+ * use the store. */
+bool hf_caller_may_read(const struct hf_caller *c, struct hf_slice key);
 /* Reports whether the user may read or write this topic. */
 bool hf_caller_sees_topic(struct hf_caller *c, struct hf_slice topic);
 

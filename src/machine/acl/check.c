@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/util.h"
 #include "command/subscription.h"
+#include "command/timer_ops.h"
 
 /* Of commands inside others, carriers included: plan refuses more. */
 #define DEPTH_MAX 8u
@@ -426,6 +427,11 @@ enum hf_acl_verdict hf_acl_check_request(const struct hf_acl_user *u, const stru
 
     if (u->tenant != NULL && !acl_suits_realm(command, args, true, refusal))
         return HF_ACL_COMMAND;
+    /* It stores a command that runs as any user, and `+hf.timer` must not grant that. */
+    if (command->op == HF_OP_TIMER_RESTORE && !hf_acl_user_may_all(u)) {
+        *refusal = (struct hf_acl_refusal){HF_ACL_COMMAND, command, hf_slice_str(command->name)};
+        return HF_ACL_COMMAND;
+    }
     if (verdict != HF_ACL_ALLOWED || (command->categories & both) != both || command->id == UINT16_MAX ||
         (is_topic ? command->visit != NULL : command->doc.group != HF_GROUP_HOLDFAST) ||
         hf_acl_reaches_all(u, command, is_topic ? "topic:" : ""))

@@ -71,7 +71,8 @@ static uint32_t of_group(const struct hf_command *row)
     case HF_GROUP_PUBSUB:
         return HF_CATEGORY_PUBSUB;
     case HF_GROUP_HOLDFAST:
-        return row->keys.first != 0 ? HF_CATEGORY_STRING : 0;
+        return row->keys.first != 0 && !hf_has_prefix_str(hf_slice_str(row->name), "hf.timer|") ? HF_CATEGORY_STRING
+                                                                                                : 0;
     case HF_GROUP_TRANSACTIONS:
         return HF_CATEGORY_TRANSACTION;
     case HF_GROUP_SCRIPTING:

@@ -6,13 +6,13 @@
 #include <stdlib.h>
 
 #define SETTING      hf_slice_str("floors") /* the fields of struct floors, separated by spaces */
-#define TEXT_BYTES   64
+#define TEXT_BYTES   88
 #define POSITION_MIN 4096u /* few entries of a history without floors have more commands */
 #define INDEX_MARGIN UINT64_C(1000000000)
 #define TOKEN_MARGIN INT64_C(1000000000000)
 
 struct floors {
-    uint64_t first_position, next_token, cause; /* all 0 in a cluster that knows of no other history */
+    uint64_t first_position, next_token, cause, n_histories; /* all 0 in a cluster that knows of no other history */
 };
 
 static struct floors load(struct hf_store *s)
@@ -27,6 +27,7 @@ static struct floors load(struct hf_store *s)
     f.first_position = strtoull(at, &at, 10) % HF_FLOORS_COMMANDS_MAX;
     f.next_token = strtoull(at, &at, 10);
     f.cause = strtoull(at, &at, 10);
+    f.n_histories = strtoull(at, &at, 10);
     return f;
 }
 
@@ -34,7 +35,8 @@ static void save(struct hf_store *s, struct floors f)
 {
     char text[TEXT_BYTES];
 
-    snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64 " %" PRIu64, f.first_position, f.next_token, f.cause);
+    snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64, f.first_position, f.next_token, f.cause,
+             f.n_histories);
     hf_store_setting_put(s, SETTING, hf_slice_str(text));
 }
 
@@ -65,6 +67,7 @@ bool hf_floors_raise(struct hf_apply_ctx *cx, uint64_t cause, uint64_t index, st
     f.next_token =
         (uint64_t)hf_floor_after((int64_t)(f.next_token > revision ? f.next_token : revision), time, TOKEN_MARGIN);
     f.cause = cause != 0 ? cause : f.cause;
+    f.n_histories++;
     hf_store_setting_visit(cx->store, count_setting, &n_others);
     if (n_others < HF_SETTINGS_MAX)
         save(cx->store, f);
@@ -74,6 +77,11 @@ bool hf_floors_raise(struct hf_apply_ctx *cx, uint64_t cause, uint64_t index, st
 uint32_t hf_floors_first_position(struct hf_store *s)
 {
     return (uint32_t)load(s).first_position;
+}
+
+uint32_t hf_floors_histories(struct hf_store *s)
+{
+    return (uint32_t)load(s).n_histories;
 }
 
 uint64_t hf_floors_token(struct hf_apply_ctx *cx)

@@ -29,6 +29,8 @@ int64_t hf_floor_after(int64_t own, struct hf_floor_time time, int64_t margin);
 bool hf_floors_raise(struct hf_apply_ctx *cx, uint64_t cause, uint64_t index, struct hf_floor_time time);
 /* The position of the first command in an entry. */
 uint32_t hf_floors_first_position(struct hf_store *s);
+/* The number of times that they were raised. Timers from before the last time are held. */
+uint32_t hf_floors_histories(struct hf_store *s);
 /* The token of a lock that the current command grants. */
 uint64_t hf_floors_token(struct hf_apply_ctx *cx);
 /* After a command that has claimed its revision (hf_apply_give_revision). */

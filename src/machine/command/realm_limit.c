@@ -3,7 +3,7 @@
 
 #include "command/budget.h"
 #include "command/nest.h"
-#include "command/ops.h"
+#include "command/timer_ops.h"
 
 static void refuse(struct hf_apply_ctx *cx, struct hf_reply *out)
 {
@@ -45,7 +45,8 @@ static void apply_unless_growing(struct hf_apply_ctx *cx, const struct hf_comman
 void hf_realm_apply_full(struct hf_apply_ctx *cx, const struct hf_command *row, struct hf_reader *in,
                          struct hf_reply *out)
 {
-    bool is_limited = row->op <= HF_OP_MAX && !(row->flags & HF_CMD_WRAPS);
+    bool is_limited = (row->op <= HF_OP_MAX && !(row->flags & HF_CMD_WRAPS)) || row->op == HF_OP_TIMER_SET ||
+                      row->op == HF_OP_TIMER_RESTORE;
 
     if (is_limited && hf_planned_needs_data(row, *in)) {
         (void)hf_read_bytes(in, hf_reader_left(in));

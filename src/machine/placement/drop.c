@@ -8,6 +8,7 @@
 #include "placement/internal.h"
 #include "store/pages.h"
 #include "store/scatter.h"
+#include "timer/timer.h"
 #include "topic/foreign.h"
 #include "topic/place.h"
 
@@ -38,7 +39,7 @@ static bool is_foreign(const struct owner *owner, unsigned kind, struct hf_slice
 {
     if (kind == HF_DROP_BROKER)
         return (!owner->is_first && name.len != 0 && name.ptr[0] == TRANSACTION_ROWS) ||
-               hf_group_row_is_foreign(name, &owner->slots);
+               hf_group_row_is_foreign(name, &owner->slots) || hf_timers_is_row(name);
     if (kind == HF_DROP_PARTITION) /* topic/foreign.h checks these */
         return true;
     if (kind == HF_DROP_REALM)
@@ -215,6 +216,8 @@ static bool drop(struct hf_apply_ctx *cx, const struct owner *owner, unsigned ki
     hf_store_select(cx->store, kind);
     if (kind == HF_DROP_BROKER && hf_group_row_is_foreign(name, &owner->slots))
         return hf_group_drop_row(cx, name, &owner->slots);
+    if (kind == HF_DROP_BROKER && hf_timers_is_row(name))
+        return hf_timers_drop_foreign(cx, &owner->slots, owner->untagged);
     return hf_store_del(cx->store, name);
 }
 

@@ -51,7 +51,7 @@ static const struct hf_command *find_script(const struct hf_args *words)
 }
 
 /* Returns the row with its plan, or NULL with the error in plan->refusal. */
-static const struct hf_command *plan_command(struct hf_plan *plan, const struct hf_args *words)
+static const struct hf_command *plan_command(struct hf_plan *plan, const struct hf_args *words, const char *outer)
 {
     const struct hf_command *row = hf_plan_is_at(plan, HF_LEVEL_TRIGGERS) ? find_script(words) : NULL;
 
@@ -62,11 +62,21 @@ static const struct hf_command *plan_command(struct hf_plan *plan, const struct 
         return row;
     }
     plan->refusal.buf.len = 0;
-    row = hf_nested_resolve(words, 0, TABLE, &plan->refusal);
+    row = hf_nested_resolve(words, 0, outer, &plan->refusal);
     if (row != NULL && !is_allowed(row)) {
-        hf_reply_errorf(&plan->refusal, "ERR '%s' can not be used inside '" TABLE "'", row->name);
+        hf_reply_errorf(&plan->refusal, "ERR '%s' can not be used inside '%s'", row->name, outer);
         return NULL;
     }
+    return row != NULL && hf_command_plan(row, plan, words) == 0 ? row : NULL;
+}
+
+const struct hf_command *hf_sql_plan_deferred(struct hf_plan *plan, const struct hf_args *words, const char *outer)
+{
+    const struct hf_command *row;
+
+    if (!hf_arg_is(words, 0, "sql.exec"))
+        return plan_command(plan, words, outer);
+    row = hf_command_resolve(words, &plan->refusal);
     return row != NULL && hf_command_plan(row, plan, words) == 0 ? row : NULL;
 }
 
@@ -82,7 +92,7 @@ bool hf_sql_put_command(uint32_t level, const struct hf_slice *words, size_t n, 
 {
     struct hf_plan plan = {0};
     struct hf_args args = {(struct hf_slice *)(uintptr_t)words, (uint32_t)n};
-    const struct hf_command *row = plan_command(&plan, &args);
+    const struct hf_command *row = plan_command(&plan, &args, TABLE);
     bool is_valid = row != NULL && !lacks_level(row, &plan, level, &plan.refusal);
     struct hf_slice problem = text_of(&plan.refusal);
 
@@ -201,7 +211,7 @@ static bool has_empty_key(const struct batch *b, const struct hf_command *row, c
 /* Returns the row with its plan, or NULL with the error in b->reply. */
 static const struct hf_command *admit(struct batch *b, const struct hf_args *words)
 {
-    const struct hf_command *row = plan_command(&b->plan, words);
+    const struct hf_command *row = plan_command(&b->plan, words, TABLE);
     struct hf_acl_refusal refusal;
 
     b->reply.buf.len = 0;

@@ -135,6 +135,9 @@ bool hf_sql_put_command(uint32_t level, const struct hf_slice *words, size_t n, 
                         struct hf_buf *error);
 /* Reads one row into *words, whose array it reallocates. Returns false at the end. */
 bool hf_sql_next_command(struct hf_reader *in, struct hf_args *words);
+/* Plans a command that is stored inside `outer` and runs later: SQL.EXEC, or one that hf_commands accepts. Returns its
+ * row, or NULL with the error in plan->refusal. */
+const struct hf_command *hf_sql_plan_deferred(struct hf_plan *plan, const struct hf_args *words, const char *outer);
 /* Reports whether one of these commands may grow the state, and must be refused when a disk is full. */
 bool hf_sql_commands_may_grow(struct hf_slice commands);
 /* Adds the scripts among these commands, and others whose time depends on the data, to a hash by which the leader

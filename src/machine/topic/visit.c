@@ -20,6 +20,14 @@ void hf_visit_report_realm(struct hf_apply_ctx *cx, uint64_t realm)
     cx->feed->realm = before;
 }
 
+void hf_visit_report_timers(struct hf_apply_ctx *cx, uint32_t queue)
+{
+    uint8_t name[3] = {'w'};
+
+    hf_store_u16(name + 1, (uint16_t)queue);
+    hf_feed_broker(cx->feed, hf_slice(name, sizeof name));
+}
+
 struct hf_subject hf_subject_of_feed(uint64_t realm, struct hf_slice name)
 {
     struct hf_subject subject = {.realm = realm, .kind = HF_SUBJECT_REALM};
@@ -28,6 +36,9 @@ struct hf_subject hf_subject_of_feed(uint64_t realm, struct hf_slice name)
         subject.kind = HF_SUBJECT_PARTITION;
     } else if (hf_slice_eq(name, HF_FEED_NAME_MAP) || hf_slice_eq(name, FEED_NAME_REALM)) {
         subject.kind = HF_SUBJECT_EVERYTHING;
+    } else if (name.len == 3 && name.ptr[0] == 'w') {
+        subject.kind = HF_SUBJECT_TIMERS;
+        subject.partition = hf_load_u16(name.ptr + 1);
     } else if (hf_has_prefix_str(name, "t:")) {
         subject.kind = HF_SUBJECT_TOPIC;
         subject.name = hf_slice(name.ptr + 2, name.len - 2);

@@ -14,6 +14,7 @@ enum hf_subject_kind {
     HF_SUBJECT_TOPIC,
     HF_SUBJECT_PARTITION,
     HF_SUBJECT_GROUP,
+    HF_SUBJECT_TIMERS, /* a queue of timers, whose number is `partition` */
 };
 
 struct hf_subject {
@@ -25,12 +26,15 @@ struct hf_subject {
 
 /* Reports in the feed that a realm becomes live or dead. */
 void hf_visit_report_realm(struct hf_apply_ctx *cx, uint64_t realm);
+/* Likewise, that a queue of timers has changed. */
+void hf_visit_report_timers(struct hf_apply_ctx *cx, uint32_t queue);
 
 /* Returns the subject of an HF_FEED_BROKER record, which borrows from its name. Any thread.
  *
  *   t:TOPIC   its definition      gGROUP   its state or deadline      t     the first producer
  *   sTOPIC    its size on disk    mGROUP   its members, a deletion    x...  a transaction
- *   p...      a partition         cGROUP   a commit                   t*, * everything */
+ *   p...      a partition         cGROUP   a commit                   t*, * everything
+ *   w...      a queue of timers */
 struct hf_subject hf_subject_of_feed(uint64_t realm, struct hf_slice name);
 
 static inline void hf_subject_widen_to_topic(struct hf_subject *subject)

@@ -9,6 +9,7 @@
 #include "topic/fence.h"
 #include "topic/realm.h"
 #include "topic/topic.h"
+#include "topic/visit.h"
 #include "transaction/ops.h"
 #include "transaction/state.h"
 
@@ -478,6 +479,7 @@ static void apply_other_history(struct hf_apply_ctx *cx, struct hf_reader *in, s
     if (then_ms != 0) /* the empty state of a lost shard has no time */
         time.age_us = time.now_us - then_ms * 1000;
     hf_apply_payload_end(in, "a transaction");
+    hf_visit_report_realm(cx, 0); /* the leader must count the timers that are now held */
     if (hf_floors_raise(cx, cause, index, time) && has_topics) {
         unsigned before = hf_broker_enter_to_write(cx);
 

@@ -16,6 +16,7 @@
 #include "replica/role.h"
 #include "replica/space.h"
 #include "split/split.h"
+#include "timers/scheduler.h"
 
 #define HF_REPLICA_LISTENERS_MAX 12u
 
@@ -50,6 +51,7 @@ struct hf_replica {
     struct hf_evictor *evictor;
     struct hf_quota *quota;
     struct hf_reaper *reaper;
+    struct hf_scheduler *scheduler;
     struct hf_tier *tier;
     struct hf_tables *tables;
     struct hf_archiver *archiver;

@@ -854,6 +854,7 @@ static void open_services(struct hf_replica *node)
     node->broker = hf_broker_open(&(struct hf_broker_parts){node->env, node->consensus, node->state, node->proposer,
                                                             node->dispatcher, node->stats, node->router});
     node->compactor = hf_compactor_open(node->broker);
+    node->scheduler = hf_scheduler_open(node->broker, node->rights);
     node->evictor = hf_evictor_open(node->env, node->state, node->proposer, node->dispatcher, node->rights,
                                     node->config.dispatch.seed);
     node->quota = hf_quota_open(&(struct hf_quota_parts){node->env, node->state, node->proposer, node->dispatcher,
@@ -1076,6 +1077,7 @@ void hf_replica_close(struct hf_replica *node)
     hf_reaper_close(node->reaper);
     hf_quota_close(node->quota);
     hf_compactor_close(node->compactor);
+    hf_scheduler_close(node->scheduler);
     hf_broker_close(node->broker);
     hf_tier_close(node->tier);
     hf_archiver_close(node->archiver);

@@ -1,4 +1,4 @@
-/* every.c: runs a command in every shard, or SCAN in the shard that its cursor names. The command stays first in its
+/* every.c: runs a command in every shard, or a scan in the shard that its cursor names. The command stays first in its
  * route, and each shard receives a copy, called a part.
  *
  * A part names the number of shards in this node's map, and a shard with another number refuses it (R233). The command
@@ -91,22 +91,30 @@ static struct part *new_part(struct hf_route *route, uint32_t shard)
     return part;
 }
 
-static uint64_t cursor_shard(const struct hf_dispatch_req *req)
+/* Returns the position of the cursor, or 0 if the command has none. */
+static uint32_t cursor_at(const struct hf_route *route)
+{
+    const struct hf_command *command = route->first->command;
+
+    return command == route->router->scan ? 1 : strcmp(command->name, "hf.timer|list") == 0 ? 2 : 0;
+}
+
+static uint64_t cursor_shard(const struct hf_route *route)
 {
     uint64_t cursor;
 
-    return hf_arg_cursor(&req->args, 1, &cursor) ? cursor >> ROUTE_CURSOR_BITS : 0;
+    return hf_arg_cursor(&route->first->args, cursor_at(route), &cursor) ? cursor >> ROUTE_CURSOR_BITS : 0;
 }
 
 /* A cursor may come from a node that knows more shards. Shard 0 refuses the part if that is the case. */
 static void submit_scan(struct hf_route *route)
 {
-    uint64_t shard = cursor_shard(route->first), cursor;
+    uint64_t shard = cursor_shard(route), cursor;
     struct part *part = new_part(route, shard < route->every->map->n_shards ? (uint32_t)shard : 0);
 
-    if (hf_arg_cursor(&part->req.args, 1, &cursor)) {
+    if (hf_arg_cursor(&part->req.args, cursor_at(route), &cursor)) {
         cursor &= (UINT64_C(1) << ROUTE_CURSOR_BITS) - 1;
-        part->words[1] = hf_slice(part->cursor, hf_format_int64(part->cursor, (int64_t)cursor));
+        part->words[cursor_at(route)] = hf_slice(part->cursor, hf_format_int64(part->cursor, (int64_t)cursor));
     }
     hf_lane_submit(route_lane(route, part->shard), &part->req);
 }
@@ -141,7 +149,7 @@ void every_submit(struct hf_route *route, const struct hf_map *map)
         route->every->started_ns = env->boot_ns(env);
     }
     missing = use_map(route->every, map);
-    if (route->first->command == route->router->scan) {
+    if (cursor_at(route) != 0) {
         submit_scan(route);
         return;
     }
@@ -164,8 +172,8 @@ void every_finish(struct hf_route *route, struct hf_lane_result *result)
 
     if (e->n_missing == 0) {
         *result = (struct hf_lane_result){0};
-        if (req->command == route->router->scan)
-            merge_scan(hf_buf_slice(&e->replies), cursor_shard(req), e->map->n_shards, &result->reply);
+        if (cursor_at(route) != 0)
+            merge_scan(hf_buf_slice(&e->replies), cursor_shard(route), e->map->n_shards, &result->reply);
         else
             merge_replies(route->router, req, hf_buf_slice(&e->replies), e->n_replies, &result->reply);
     } else if (e->may_have_written) {

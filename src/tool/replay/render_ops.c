@@ -10,6 +10,7 @@
 #include "command/follow.h"
 #include "command/pause.h"
 #include "command/tenant_events.h"
+#include "command/timer_ops.h"
 #include "common/common.h"
 #include "config/conceal.h"
 #include "coord/edit.h"
@@ -431,10 +432,35 @@ static void branch(struct hf_renderer *r, const char *name)
     r->command.n_via--;
 }
 
+/* Returns false unless the list of commands is the firing of a timer, whose name then contains them. */
+static bool firing(struct hf_renderer *r)
+{
+    struct hf_reader ahead = r->in, take;
+    uint32_t n = hf_read_u32(&ahead);
+
+    hf_skip_nested(&ahead);
+    if (n < 2 || hf_read_u16(&ahead) != HF_OP_TIMER_TAKE)
+        return false;
+    take = hf_reader(hf_read_slice(&ahead));
+    literal(r, "HF.TIMER");
+    render_word(r, hf_read_slice(&take), HF_RENDER_PLAIN);
+    render_enter(r);
+    for (n = hf_read_u32(&r->in); has_next(r, &n);)
+        render_nested(r);
+    return true;
+}
+
+static void timer_schedule(struct hf_renderer *r)
+{
+    render_layout(r, hf_read_u8(&r->in) != 0 ? "AT i EVERY?u *b" : "IN i EVERY?u *b");
+}
+
 static void transaction(struct hf_renderer *r)
 {
     uint32_t n = hf_read_u32(&r->in);
 
+    if (n == 0 && firing(r))
+        return;
     r->command.flags |= HF_RENDER_INTERNAL;
     literal(r, n != 0 ? "WATCH" : "MULTI");
     while (has_next(r, &n))
@@ -981,6 +1007,12 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_LOCK] = ROW("$ k [ OWNER?b ] ?u LEASE?u"),
     [HF_OP_UNLOCK] = ROW("$ ku"),
     [HF_OP_FENCED] = ROW("$ ku %", 0, inside),
+    [HF_OP_TIMER_SET] = ROW("$ k %", 0, timer_schedule),
+    [HF_OP_TIMER_RESTORE] = ROW("$ knc %", 0, timer_schedule),
+    [HF_OP_TIMER_CANCEL] = ROW("$ k"),
+    [HF_OP_TIMER_RESUME] = ROW("$ k @0&SKIP", 1),
+    [HF_OP_TIMER_TAKE] = ROW("$ ku", .flags = INTERNAL),
+    [HF_OP_TIMER_FAILED] = ROW("$ kub", .flags = HF_RENDER_BY_NODE),
     [HF_OP_DELIFEQ] = ROW("$ kb"),
     [HF_OP_HSET] = ROW("$ k *bb"),
     [HF_OP_HMSET] = ROW("$ k *bb"),
