@@ -1,9 +1,11 @@
-/* database.c: `holdfast database`, which lists, creates, copies, limits, links, drops and migrates SQL databases. */
+/* database.c: `holdfast database`, which lists, creates, copies, limits, links, drops and migrates SQL databases,
+ * and shows their code. */
 #include "database/migrate.h"
 
 #include "base/mem.h"
 #include "base/util.h"
 #include "data/state_file.h"
+#include "database/code.h"
 #include "database/link_file.h"
 #include "database/triggers.h"
 #include "import/copy.h"
@@ -25,6 +27,8 @@ struct call {
     const char *max_bytes;
     struct hf_import_copy copy;
     struct migrate_options migrate;
+    const char *shown; /* a version of the code, or "current" */
+    uint64_t deployed; /* 0 = none */
     bool is_confirmed, is_unchecked;
 };
 
@@ -39,12 +43,14 @@ static void print_help(void)
            "  drop NAME                   delete a database with all its tables\n"
            "  migrate PATTERN PATH...     apply the migrations in these files and directories to each matching\n"
            "                              database that lacks them\n"
+           "  code NAME                   list the versions of a database's code; takes --show or --deploy\n"
            "  notices [PATTERN]           list the triggers that were lost when their table was rebuilt\n"
            "  dismiss PATTERN [TRIGGER]   delete these notices, or those of one trigger\n\n"
            "FILE is a backup or an archive. With --from, the new database is a copy of SOURCE as it is now, in FILE,\n"
-           "or at a moment of the cluster's archive.\n\n"
+           "or at a moment of the cluster's archive. It gets the code, but no timers.\n\n"
            "Each migration is one transaction, which also records it in the database's table holdfast_migrations.\n"
-           "A failure is reported, and the other databases continue. The command can be run again at any time.\n\n"
+           "A failure is reported, and the other databases continue. The command can be run again at any time. With\n"
+           "--code, all pending migrations and the code are one transaction, and PATH may be omitted.\n\n"
            "      --max-bytes SIZE        limit the size of the database, such as 100mb; 0 removes its own limit\n"
            "      --commands run|discard  what happens to the rows of hf_commands; without it, a copy refuses them\n"
            "      --recursive-triggers on|off\n"
@@ -54,7 +60,11 @@ static void print_help(void)
            "      --yes                   drop without asking\n"
            "      --no-check              write a link without connecting to the cluster\n"
            "      --tenants               PATTERN selects tenants, in migrate, notices and dismiss\n"
-           "      --dry-run               list the migrations that each database lacks, and change nothing\n"
+           "      --code FILE             deploy the Lua functions in FILE, unless they are the current code\n"
+           "      --label TEXT            the label of that version (the name of the file)\n"
+           "      --show N|current        print the source of this version\n"
+           "      --deploy N              deploy the source of this version again, as a new version\n"
+           "      --dry-run               list the migrations and code that each database lacks, and change nothing\n"
            "      --record-only           record the migrations as applied, without running them\n"
            "      --jobs N                migrate this many databases concurrently (%d)\n"
            "      --quiet                 do not show progress\n"
@@ -246,11 +256,32 @@ static int run_link(struct call *c)
     return database_link(c->tool, c->operands[1], c->operands[2], !c->is_unchecked);
 }
 
+static int fail_usage(const char *name, const char *usage)
+{
+    fprintf(stderr, "usage: holdfast database %s %s\n", name, usage);
+    return HF_TOOL_USAGE;
+}
+
+#define MIGRATE_USAGE                                                                                                  \
+    "[--tenants] PATTERN FILE|DIRECTORY... [--code FILE [--label TEXT]] [--dry-run] [--record-only] [--jobs N]"
+
 static int run_migrate(struct call *c)
 {
+    if (!c->migrate.code && (!c->operands[2] || c->migrate.label))
+        return fail_usage("migrate", MIGRATE_USAGE);
     if (c->migrate.jobs == 0)
         c->migrate.jobs = MIGRATE_JOBS_DEFAULT;
     return database_migrate(c->tool, &c->migrate, c->operands[1], c->operands + 2);
+}
+
+static int run_code(struct call *c)
+{
+    if (c->shown && c->deployed != 0)
+        return hf_tool_fail(HF_TOOL_USAGE, "--show and --deploy cannot be combined");
+    if (c->deployed != 0)
+        return database_deploy_again(c->tool, c->operands[1], c->deployed);
+    return c->shown ? database_show_code(c->tool, c->operands[1], c->shown)
+                    : database_list_code(c->tool, c->operands[1]);
 }
 
 static int run_notices(struct call *c)
@@ -268,7 +299,7 @@ static int run_dismiss(struct call *c)
 #define PROPERTIES "[--max-bytes SIZE] [--commands run|discard] [--recursive-triggers on|off]"
 
 /* Groups of options. */
-enum { PROPERTY = 1, COPY = 2, STATE = 4, CONFIRMATION = 8, MIGRATION = 16, TENANTS = 32, CHECK = 64 };
+enum { PROPERTY = 1, COPY = 2, STATE = 4, CONFIRMATION = 8, MIGRATION = 16, TENANTS = 32, CHECK = 64, VERSION = 128 };
 
 static const struct command {
     const char *name, *usage;
@@ -283,8 +314,8 @@ static const struct command {
     {"alter", "NAME " PROPERTIES, 1, 1, true, PROPERTY, PROPERTY, run_change},
     {"link", "NAME PATH [--no-check]", 2, 2, true, CHECK, 0, run_link},
     {"drop", "NAME [--yes]", 1, 1, true, CONFIRMATION, 0, run_drop},
-    {"migrate", "[--tenants] PATTERN FILE|DIRECTORY... [--dry-run] [--record-only] [--jobs N]", 2, INT32_MAX, false,
-     MIGRATION | TENANTS, 0, run_migrate},
+    {"migrate", MIGRATE_USAGE, 1, INT32_MAX, false, MIGRATION | TENANTS, 0, run_migrate},
+    {"code", "NAME [--show N|current | --deploy N]", 1, 1, true, VERSION, 0, run_code},
     {"notices", "[--tenants] [PATTERN]", 0, 1, false, TENANTS, 0, run_notices},
     {"dismiss", "[--tenants] PATTERN [TRIGGER]", 1, 2, false, TENANTS, 0, run_dismiss},
 };
@@ -294,7 +325,8 @@ static int run(struct call *c)
     unsigned given = (c->max_bytes || c->copy.switches.on || c->copy.switches.off ? PROPERTY : 0) |
                      (c->copy.source ? COPY : 0) | (needs_stored_state(c) ? STATE : 0) |
                      (c->is_confirmed ? CONFIRMATION : 0) | (c->migrate.selects_tenants ? TENANTS : 0) |
-                     (c->is_unchecked ? CHECK : 0) |
+                     (c->is_unchecked ? CHECK : 0) | (c->shown || c->deployed != 0 ? VERSION : 0) |
+                     (c->migrate.code || c->migrate.label ? MIGRATION : 0) |
                      (c->migrate.is_dry || c->migrate.only_records || c->migrate.jobs != 0 ? MIGRATION : 0);
     int n = 0;
 
@@ -305,17 +337,14 @@ static int run(struct call *c)
     for (const struct command *k = commands; c->operands[0] && k < commands + sizeof commands / sizeof *k; k++) {
         if (strcmp(c->operands[0], k->name) != 0)
             continue;
-        if (n < k->n_min || n > k->n_max || (given & ~k->allowed) != 0 || (k->required & ~given) != 0) {
-            fprintf(stderr, "usage: holdfast database %s %s\n", k->name, k->usage);
-            return HF_TOOL_USAGE;
-        }
+        if (n < k->n_min || n > k->n_max || (given & ~k->allowed) != 0 || (k->required & ~given) != 0)
+            return fail_usage(k->name, k->usage);
         if ((k->has_name && !hf_tool_check_sql_database(c->operands[1])) || !hf_tool_default_server(c->tool))
             return HF_TOOL_USAGE;
         return k->run(c);
     }
-    return hf_tool_fail(
-        HF_TOOL_USAGE,
-        "database takes list, create, alter, link, drop, migrate, notices or dismiss (try holdfast database --help)");
+    return hf_tool_fail(HF_TOOL_USAGE, "database takes list, create, alter, link, drop, migrate, code, notices or "
+                                       "dismiss (try holdfast database --help)");
 }
 
 static bool take_size(const struct hf_option *option, char *text)
@@ -358,6 +387,10 @@ int hf_tool_database(struct hf_tool *tool, int argc, char **argv)
         {"--yes", .flag = &c.is_confirmed},
         {"--no-check", .flag = &c.is_unchecked},
         {"--tenants", .flag = &c.migrate.selects_tenants},
+        {"--code", .needs = "a file", .text = &c.migrate.code},
+        {"--label", .text = &c.migrate.label},
+        {"--show", .needs = "a version", .text = &c.shown},
+        {"--deploy", .number = &c.deployed, .low = 1, .high = INT64_MAX},
         {"--dry-run", .flag = &c.migrate.is_dry},
         {"--record-only", .flag = &c.migrate.only_records},
         {"--jobs", .number = &c.migrate.jobs, .low = 1, .high = MIGRATE_JOBS_MAX},

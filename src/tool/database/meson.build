@@ -1,5 +1,6 @@
 sources = files(
   'access.c',
+  'code.c',
   'database.c',
   'exec.c',
   'link_file.c',

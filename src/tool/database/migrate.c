@@ -13,11 +13,12 @@
 
 #include <inttypes.h>
 #include <pthread.h>
+#include <stdlib.h>
 
 /* The wait for a reply without --timeout. The server limits the time of each statement, but a migration has many. */
 #define REPLY_S            3600
 #define SHOWN_TRIGGERS_MAX 20u
-/* The first attempt learns the triggers. A third one is needed only if another client has changed them meanwhile. */
+/* Beyond one for each migration, which learns its triggers. They are needed only if another client changes those. */
 #define ATTEMPTS_MAX 10u
 
 enum result { MIGRATED, CURRENT, DROPPED, STOPPED, FAILED, UNKNOWN, N_RESULTS };
@@ -32,8 +33,9 @@ struct run {
     pthread_mutex_t lock; /* for the rest, and for the output */
     size_t next;          /* in `names` */
     uint64_t counts[N_RESULTS], n_done;
-    bool is_unavailable;             /* the cluster has not answered within the tool's patience */
-    struct hf_buf pending, failures; /* elements of JSON arrays */
+    int64_t version_min, version_max; /* of the code in the databases that have it; 0 = none */
+    bool is_unavailable;              /* the cluster has not answered within the tool's patience */
+    struct hf_buf pending, failures;  /* elements of JSON arrays */
     struct hf_tool_progress progress;
 };
 
@@ -49,11 +51,19 @@ struct job {
     const struct migration *current; /* that the error concerns, or NULL */
     uint32_t line;
     struct hf_buf error;
-    struct hf_buf triggers; /* as last returned by a triggers_step */
+    struct hf_buf *triggers;      /* for each migration, what its triggers_step is expected to return */
+    struct migration_part *parts; /* of the current transaction */
+    size_t n_parts;
+    int64_t version; /* of the code, once the database has it */
     bool is_unavailable;
 };
 
 /* ---- one database ---------------------------------------------------------------------------------------- */
+
+static bool is_code(const struct run *run, size_t i)
+{
+    return run->options->code && i + 1 == run->migrations.n;
+}
 
 static bool fail(struct job *j, enum result result, const char *error)
 {
@@ -95,7 +105,7 @@ static bool compare_record(struct job *j, struct hf_slice name, struct hf_slice 
     const struct migrations *all = &j->run->migrations;
 
     for (size_t i = 0; i < all->n; i++) {
-        if (!hf_slice_eq(name, W(all->at[i].name)))
+        if (is_code(j->run, i) || !hf_slice_eq(name, W(all->at[i].name)))
             continue;
         j->is_recorded[i] = true;
         if (!hf_slice_eq(checksum, W(all->at[i].checksum))) {
@@ -106,31 +116,51 @@ static bool compare_record(struct job *j, struct hf_slice name, struct hf_slice 
     return true;
 }
 
-static void build_query(struct hf_buf *out)
+/* Each query follows one that reports whether its table exists. */
+static void build_query(struct run *run)
 {
+    struct hf_buf *out = &run->query, args = {0};
+
     hf_pipeline_begin(out, HF_PIPELINE_CLOSE | HF_PIPELINE_READ_ONLY, NULL);
     hf_step_put(out, &(struct hf_step){.sql = W("SELECT 1 FROM sqlite_schema WHERE name = '" MIGRATIONS_TABLE "'")});
     hf_step_put(out, &(struct hf_step){.sql = W("SELECT name || '', checksum || '' FROM " MIGRATIONS_TABLE)});
+    if (!run->options->code)
+        return;
+    hf_sql_arg_put(&args, W(""),
+                   &(struct hf_sql_value){.type = HF_SQL_TEXT, .bytes = hf_buf_slice(&run->migrations.source)});
+    hf_step_put(out, &(struct hf_step){.sql = W("SELECT 1 FROM sqlite_schema WHERE name = 'hf_code'")});
+    hf_step_put(out, &(struct hf_step){.sql = W("SELECT version FROM hf_code WHERE source = ?"
+                                                " AND version = (SELECT max(version) FROM hf_code)"),
+                                       .args = hf_buf_slice(&args)});
+    hf_buf_free(&args);
 }
 
-static bool read_records(struct job *j)
+/* An absent table has no rows. */
+static bool take_rows(struct job *j, struct hf_results *results, struct hf_step_result *rows)
 {
-    struct hf_step_result table = {0}, rows = {0};
-    struct hf_results results;
-    bool is_ok = true;
+    struct hf_step_result table = {0};
 
-    j->current = NULL;
-    memset(j->is_recorded, 0, j->run->migrations.n * sizeof *j->is_recorded);
-    if (!send_pipeline(j, &j->run->query, &results))
-        return false;
-    if (!hf_result_next(&results.steps, &table) || !hf_result_next(&results.steps, &rows))
+    if (!hf_result_next(&results->steps, &table) || !hf_result_next(&results->steps, rows))
         return fail(j, FAILED, "the reply of the cluster is malformed");
     if (table.status != HF_STEP_OK)
         return fail_step(j, &table);
     if (table.row_count == 0)
-        return true;
-    if (rows.status != HF_STEP_OK)
-        return fail_step(j, &rows);
+        *rows = (struct hf_step_result){0};
+    return rows->status == HF_STEP_OK || fail_step(j, rows);
+}
+
+static bool read_records(struct job *j)
+{
+    struct hf_step_result rows = {0}, code = {0};
+    struct hf_results results;
+    bool is_ok;
+
+    j->current = NULL;
+    memset(j->is_recorded, 0, j->run->migrations.n * sizeof *j->is_recorded);
+    is_ok = send_pipeline(j, &j->run->query, &results) && take_rows(j, &results, &rows) &&
+            (!j->run->options->code || take_rows(j, &results, &code));
+    j->version = is_ok && code.row_count != 0 ? hf_sql_value_read(&code.rows).integer : 0;
+    j->is_recorded[j->run->migrations.n - 1] = j->version != 0;
     for (uint64_t i = 0; i < rows.row_count && is_ok; i++) {
         struct hf_slice name = hf_sql_value_read(&rows.rows).bytes;
 
@@ -166,68 +196,151 @@ static bool fail_for_triggers(struct job *j, struct hf_step_result *found)
     return fail(j, FAILED, "the migration was undone. Add CREATE TRIGGER after the rebuild, or DROP TRIGGER before it");
 }
 
-/* Returns whether the migration has stopped because it expected other triggers. */
-static bool learn_triggers(struct job *j, struct hf_results results)
+static size_t index_of(const struct job *j, const struct migration *m)
 {
-    struct hf_step_result list = {0}, r = {0};
+    return (size_t)(m - j->run->migrations.at);
+}
+
+/* Chooses the pending migration i and, with code, all later ones. A transaction cannot change PRAGMA foreign_keys. */
+static bool choose_parts(struct job *j, size_t i)
+{
+    const struct migration *with_keys = NULL, *without_keys = NULL;
+
+    for (j->n_parts = 0; i < j->run->migrations.n && (j->n_parts == 0 || j->run->options->code); i++) {
+        const struct migration *m = &j->run->migrations.at[i];
+
+        if (j->is_recorded[i])
+            continue;
+        j->parts[j->n_parts++].m = m;
+        with_keys = m->needs_keys ? m : with_keys;
+        without_keys = m->check_step != 0 ? m : without_keys;
+    }
+    j->current = with_keys && without_keys ? with_keys : j->parts[0].m;
+    if (!with_keys || !without_keys)
+        return true;
+    hf_buf_printf(&j->error, "it needs foreign keys, and %s runs without them, ", without_keys->name);
+    return fail(j, FAILED, "so they cannot share a transaction; apply the earlier files without --code first");
+}
+
+/* How a transaction has ended. */
+struct ending {
+    const struct migration *m; /* that has failed, or NULL. BEGIN belongs to the first one, and COMMIT to the last */
+    uint32_t step;             /* in m; UINT32_MAX for one that is not its own */
+    struct hf_step_result failure, previous, lost;
+    bool is_early; /* nothing has shown that an earlier attempt did not commit */
+};
+
+/* After a success, `previous` is the result before COMMIT. */
+static struct ending find_ending(const struct job *j, struct hf_results results)
+{
+    const struct migration_part *part = j->parts;
+    struct ending e = {0};
+
+    for (uint32_t n = 0; hf_result_next(&results.steps, &e.failure); n++) {
+        part += part + 1 < j->parts + j->n_parts && n == part[1].first;
+        e.step = n >= part->first && n - part->first < part->m->lines.len / 4 ? n - part->first : UINT32_MAX;
+        if (e.failure.status == HF_STEP_FAILED) {
+            e.m = part->m;
+            e.is_early = n <= j->parts[0].first + j->parts[0].m->record_step;
+            break;
+        }
+        if (e.step != 0 && e.step == part->m->lost_step)
+            e.lost = e.failure;
+        if (n + 1 < results.count)
+            e.previous = e.failure;
+    }
+    return e;
+}
+
+/* Returns whether the migration has stopped because it expected other triggers. They are also the best guess for the
+ * later migrations. */
+static bool learn_triggers(struct job *j, struct ending e)
+{
     struct hf_slice triggers;
 
-    for (uint32_t step = 0; step <= j->current->triggers_step; step++)
-        if (!hf_result_next(&results.steps, &list))
-            return false;
-    if (list.row_count != 1 || !hf_result_next(&results.steps, &r) || !hf_slice_is(r.code, "SQLITE_CONSTRAINT"))
+    if (!e.m || e.m->triggers_step == 0 || e.step != e.m->triggers_step + 1 || e.previous.row_count != 1 ||
+        !hf_slice_is(e.failure.code, "SQLITE_CONSTRAINT"))
         return false;
-    j->triggers.len = 0;
-    triggers = hf_sql_value_read(&list.rows).bytes;
-    hf_buf_put(&j->triggers, triggers.ptr, triggers.len);
+    triggers = hf_sql_value_read(&e.previous.rows).bytes;
+    for (size_t i = index_of(j, e.m); i < j->run->migrations.n; i++) {
+        j->triggers[i].len = 0;
+        hf_buf_put(&j->triggers[i], triggers.ptr, triggers.len);
+    }
     return true;
 }
 
-static bool send_migration(struct job *j, struct hf_results *results)
+static bool send_parts(struct job *j, struct ending *e)
 {
-    for (unsigned n = 0; n < ATTEMPTS_MAX; n++) {
+    for (size_t n = 0; n < ATTEMPTS_MAX + j->n_parts; n++) {
         struct hf_buf pipeline = {0};
+        struct hf_results results;
+        uint32_t n_steps;
         bool is_answered;
 
-        migration_put_pipeline(j->current, hf_buf_slice(&j->triggers), &pipeline);
-        is_answered = send_pipeline(j, &pipeline, results);
+        for (struct migration_part *part = j->parts; part < j->parts + j->n_parts; part++)
+            part->triggers = hf_buf_slice(&j->triggers[index_of(j, part->m)]);
+        n_steps = migration_put_pipeline(j->parts, j->n_parts, &pipeline);
+        is_answered = send_pipeline(j, &pipeline, &results);
         hf_buf_free(&pipeline);
-        if (!is_answered || !learn_triggers(j, *results))
-            return is_answered;
+        if (!is_answered)
+            return false;
+        if (results.count != n_steps)
+            return fail(j, UNKNOWN, "the reply of the cluster is malformed");
+        *e = find_ending(j, results);
+        if (!learn_triggers(j, *e))
+            return true;
     }
     return fail(j, FAILED, "another client keeps changing the triggers; run the command again");
 }
 
-static bool apply(struct job *j, size_t i)
+/* An error of the code has "line N: " before its text. */
+static uint32_t line_in(struct hf_slice message)
 {
-    const struct migration *m = &j->run->migrations.at[i];
-    struct hf_results results;
-    struct hf_step_result r, lost = {0};
+    char head[256];
+    const char *line;
 
-    j->current = m;
-    if (!send_migration(j, &results))
+    snprintf(head, sizeof head, "%.*s", (int)message.len, (const char *)message.ptr);
+    line = strstr(head, "line ");
+    return line ? (uint32_t)strtoul(line + strlen("line "), NULL, 10) : 0;
+}
+
+/* Returns true if the migration has only been recorded meanwhile. */
+static bool take_failure(struct job *j, struct ending *e)
+{
+    bool is_own_constraint = e->step != 0 && hf_slice_is(e->failure.code, "SQLITE_CONSTRAINT");
+
+    j->current = e->m;
+    if (e->lost.row_count != 0)
+        return fail_for_triggers(j, &e->lost);
+    if (is_own_constraint && e->step == e->m->record_step)
+        return confirm_record(j, index_of(j, e->m));
+    if (is_own_constraint && e->step == e->m->check_step)
+        return fail(j, FAILED,
+                    "it would leave rows that violate a foreign key; actions such as ON DELETE CASCADE run only if "
+                    "the file begins with PRAGMA foreign_keys = ON and never turns it off (SQLITE_CONSTRAINT)");
+    if (e->step != UINT32_MAX)
+        j->line = is_code(j->run, index_of(j, e->m)) ? line_in(e->failure.message)
+                                                     : hf_load_u32(e->m->lines.data + 4 * (size_t)e->step);
+    else if (j->n_parts > 1)
+        j->current = NULL;
+    fail_step(j, &e->failure);
+    if (e->is_early && j->request.is_uncertain[0])
+        j->result = UNKNOWN;
+    return false;
+}
+
+static bool apply(struct job *j)
+{
+    struct ending e;
+
+    if (!send_parts(j, &e))
         return false;
-    if (results.count != m->lines.len / 4)
-        return fail(j, UNKNOWN, "the reply of the cluster is malformed");
-    for (uint32_t step = 0; hf_result_next(&results.steps, &r); step++) {
-        if (step == m->lost_step)
-            lost = r;
-        if (r.status != HF_STEP_FAILED)
-            continue;
-        if (lost.row_count != 0)
-            return fail_for_triggers(j, &lost);
-        if (step == m->record_step && hf_slice_is(r.code, "SQLITE_CONSTRAINT"))
-            return confirm_record(j, i);
-        if (step == m->check_step && hf_slice_is(r.code, "SQLITE_CONSTRAINT"))
-            return fail(j, FAILED,
-                        "it would leave rows that violate a foreign key; actions such as ON DELETE CASCADE run only if "
-                        "the file begins with PRAGMA foreign_keys = ON and never turns it off (SQLITE_CONSTRAINT)");
-        j->line = hf_load_u32(m->lines.data + 4 * (size_t)step);
-        fail_step(j, &r);
-        if (step <= m->record_step && j->request.is_uncertain[0])
-            j->result = UNKNOWN;
-        return false;
-    }
+    if (e.m)
+        return take_failure(j, &e);
+    for (size_t k = 0; k < j->n_parts; k++)
+        j->is_recorded[index_of(j, j->parts[k].m)] = true;
+    if (is_code(j->run, index_of(j, j->parts[j->n_parts - 1].m)) && e.previous.row_count != 0)
+        j->version = hf_sql_value_read(&e.previous.rows).integer;
     j->result = MIGRATED;
     return true;
 }
@@ -256,17 +369,21 @@ static void migrate_database(struct job *j)
     bool is_ok;
 
     j->result = CURRENT;
-    j->error.len = j->triggers.len = j->line = 0;
+    j->error.len = j->line = 0;
+    for (size_t i = 0; i < j->run->migrations.n; i++)
+        j->triggers[i].len = 0;
     if (j->run->options->selects_tenants && !enter_tenant(j))
         return;
     is_ok = read_records(j);
-    for (size_t i = 0; i < j->run->migrations.n && is_ok; i++) {
-        if (j->is_recorded[i])
-            continue;
-        if (j->run->options->is_dry)
+    for (size_t i = 0; i < j->run->migrations.n && is_ok;) {
+        if (j->is_recorded[i]) {
+            i++;
+        } else if (j->run->options->is_dry) {
             j->result = MIGRATED;
-        else
-            is_ok = hf_tool_is_stopped() ? fail(j, STOPPED, "") : apply(j, i);
+            is_ok = choose_parts(j, i++);
+        } else {
+            is_ok = hf_tool_is_stopped() ? fail(j, STOPPED, "") : choose_parts(j, i) && apply(j);
+        }
     }
     if (j->run->options->selects_tenants && j->result >= FAILED)
         notice_drop(j);
@@ -306,25 +423,26 @@ static void report_failure(struct run *run, const struct job *j)
 
 static void report_pending(struct run *run, const struct job *j)
 {
+    json_t *names = json_array();
     struct hf_buf list = {0};
 
     for (size_t i = 0; i < run->migrations.n; i++) {
         if (j->is_recorded[i])
             continue;
-        if (list.len != 0)
-            hf_buf_printf(&list, run->is_json ? "," : ", ");
-        if (run->is_json)
-            hf_json_string(&list, W(run->migrations.at[i].name), HF_JSON_TOOL);
-        else
-            hf_tool_put_printable(&list, W(run->migrations.at[i].name));
+        hf_buf_printf(&list, "%s%s", list.len != 0 ? ", " : "", is_code(run, i) ? "code " : "");
+        hf_tool_put_printable(&list, W(run->migrations.at[i].name));
+        if (!is_code(run, i))
+            json_array_append_new(names, hf_json_text(run->migrations.at[i].name));
     }
     if (run->is_json) {
-        hf_buf_printf(&run->pending, "%s{", run->pending.len != 0 ? "," : "");
-        hf_json_member(&run->pending, "database", j->database, HF_JSON_TOOL);
-        hf_buf_printf(&run->pending, ",\"migrations\":[%.*s]}", (int)list.len, (const char *)list.data);
+        hf_buf_put(&run->pending, ",", run->pending.len != 0);
+        hf_json_put(&run->pending,
+                    HF_JSON_OBJECT(JSON("database", j->database), JSON("migrations", json_incref(names)),
+                                   JSON_IF(run->options->code && j->version == 0, "code", run->options->code)));
     } else {
         printf("%s: %.*s\n", j->database, (int)list.len, (const char *)list.data);
     }
+    json_decref(names);
     hf_buf_free(&list);
 }
 
@@ -336,6 +454,10 @@ static void report(struct run *run, const struct job *j)
         report_failure(run, j);
     else if (j->result == MIGRATED && run->options->is_dry)
         report_pending(run, j);
+    if (j->result <= CURRENT && j->version != 0 && !run->options->is_dry) {
+        run->version_min = run->version_min != 0 && run->version_min < j->version ? run->version_min : j->version;
+        run->version_max = run->version_max > j->version ? run->version_max : j->version;
+    }
     run->counts[j->result]++;
     run->is_unavailable |= j->is_unavailable;
     hf_tool_progress_step(&run->progress, ++run->n_done);
@@ -357,6 +479,9 @@ static void print_summary(struct run *run)
                ",\"failed\":%" PRIu64 ",\"unknown\":%" PRIu64 ",\"remaining\":%" PRIu64 ",\"dry_run\":%s,",
                run->n_databases, n[MIGRATED], n[CURRENT], n[DROPPED], n[FAILED], n[UNKNOWN], n_left,
                o->is_dry ? "true" : "false");
+        if (run->version_max != 0)
+            printf("\"code_version_min\":%" PRId64 ",\"code_version_max\":%" PRId64 ",", run->version_min,
+                   run->version_max);
         hf_buf_put_u8(&run->pending, 0);
         hf_buf_put_u8(&run->failures, 0);
         printf("\"pending\":[%s],\"failures\":[%s]}\n", (char *)run->pending.data, (char *)run->failures.data);
@@ -372,6 +497,10 @@ static void print_summary(struct run *run)
     print_count(n[FAILED], "failed");
     print_count(n[UNKNOWN], "unknown");
     print_count(n_left, "remaining");
+    if (run->version_min != run->version_max)
+        printf(", code versions %" PRId64 " to %" PRId64, run->version_min, run->version_max);
+    else if (run->version_max != 0)
+        printf(", code version %" PRId64, run->version_max);
     printf("\n");
 }
 
@@ -399,6 +528,8 @@ static void init_job(struct job *j, struct run *run, const struct hf_tool *tool,
 {
     j->run = run;
     j->is_recorded = hf_calloc(run->migrations.n, sizeof *j->is_recorded);
+    j->triggers = hf_calloc(run->migrations.n, sizeof *j->triggers);
+    j->parts = hf_calloc(run->migrations.n, sizeof *j->parts);
     hf_tool_copy_for_thread(&j->tool, tool, is_first);
     hf_tool_allow_long_replies(&j->tool, REPLY_S);
 }
@@ -420,7 +551,10 @@ static void run_jobs(struct run *run, const struct hf_tool *tool)
         hf_tool_disconnect(&jobs[i].tool);
         hf_tool_request_free(&jobs[i].request);
         hf_buf_free(&jobs[i].error);
-        hf_buf_free(&jobs[i].triggers);
+        for (size_t k = 0; k < run->migrations.n; k++)
+            hf_buf_free(&jobs[i].triggers[k]);
+        hf_free(jobs[i].triggers);
+        hf_free(jobs[i].parts);
         hf_free(jobs[i].is_recorded);
     }
     hf_free(jobs);
@@ -474,7 +608,7 @@ static int find_databases(struct run *run, struct hf_tool *tool, const char *pat
 
 static int migrate_all(struct run *run, const struct hf_tool *tool)
 {
-    build_query(&run->query);
+    build_query(run);
     hf_tool_catch_signals();
     hf_tool_progress_begin(&run->progress, "migrating", run->n_databases, false,
                            run->options->is_quiet || run->options->is_dry);
@@ -499,9 +633,11 @@ int database_migrate(struct hf_tool *tool, const struct migrate_options *options
                       .lock = PTHREAD_MUTEX_INITIALIZER};
     int code = HF_TOOL_OK;
 
-    for (; *paths && code == HF_TOOL_OK; paths++)
-        code = migrations_add(&run.migrations, *paths) ? HF_TOOL_OK : HF_TOOL_FAILED;
-    if (code == HF_TOOL_OK && !migrations_check(&run.migrations))
+    for (size_t i = 0; paths[i] && code == HF_TOOL_OK; i++)
+        code = migrations_add(&run.migrations, paths[i]) ? HF_TOOL_OK : HF_TOOL_FAILED;
+    if (code == HF_TOOL_OK && paths[0] && !migrations_check(&run.migrations))
+        code = HF_TOOL_FAILED;
+    if (code == HF_TOOL_OK && options->code && !migrations_add_code(&run.migrations, options->code, options->label))
         code = HF_TOOL_FAILED;
     if (code == HF_TOOL_OK)
         code = find_databases(&run, tool, pattern);

@@ -1,4 +1,5 @@
-/* migrate.h: `holdfast database migrate`, which applies migrations to all SQL databases that match a pattern. */
+/* migrate.h: `holdfast database migrate`, which applies migrations and code to all SQL databases that match a pattern.
+ */
 #ifndef HF_DATABASE_MIGRATE_H
 #define HF_DATABASE_MIGRATE_H
 
@@ -10,6 +11,8 @@
 struct migrate_options {
     uint64_t jobs;        /* databases that are migrated concurrently */
     bool selects_tenants; /* the pattern matches their names */
+    const char *code;     /* the file that is deployed in one transaction with the pending migrations, or NULL */
+    const char *label;    /* of its version, or NULL */
     bool is_dry, only_records, is_quiet;
 };
 

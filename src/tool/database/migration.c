@@ -220,20 +220,12 @@ static void compute_checksum(struct migration *m, const struct script *s)
 
 /* ---- the pipeline ---------------------------------------------------------------------------------------- */
 
-/* The step runs only if the one before it has succeeded. Returns its number. */
+/* Returns its number. */
 static uint32_t put_step(struct migration *m, uint32_t line, struct hf_slice sql, struct hf_slice args)
 {
-    uint32_t number = (uint32_t)(m->lines.len / 4);
-    struct hf_buf condition = {0};
-
-    if (number > 0)
-        hf_condition_put(&condition, HF_IF_OK, number - 1);
-    hf_step_put(
-        &m->pipeline,
-        &(struct hf_step){.omits_rows = line != 0, .condition = hf_buf_slice(&condition), .sql = sql, .args = args});
-    hf_buf_free(&condition);
+    hf_step_put(&m->steps, &(struct hf_step){.omits_rows = line != 0, .sql = sql, .args = args});
     hf_buf_put_u32(&m->lines, line);
-    return number;
+    return (uint32_t)(m->lines.len / 4 - 1);
 }
 
 static void put_text_arg(struct hf_buf *args, struct hf_slice text)
@@ -334,20 +326,16 @@ static void put_lost_steps(struct migration *m, const struct script *s)
  * only if the file asks for that. Otherwise it must not add violations. Until it ends, applied_at holds their earlier
  * number.
  *
- * The file begins with changes() and total_changes() at 0, as on a new connection: the preceding write changes no row,
- * and the stream's total begins below 0. */
-static void build_pipeline(struct migration *m, const struct script *s, const struct migrations *all)
+ * The file begins with changes() at 0, as on a new connection: the preceding write changes no row. */
+static void build_steps(struct migration *m, const struct script *s, const struct migrations *all)
 {
     bool only_records = all->only_records;
     bool checks =
         (s->disables_foreign_keys || (s->depends_on_foreign_keys && !s->enables_foreign_keys)) && !only_records;
     bool replays = s->may_lose_triggers && !s->allows_lost_triggers && !only_records;
 
-    hf_pipeline_begin(&m->pipeline, HF_PIPELINE_CLOSE,
-                      &(struct hf_sql_stream){.foreign_keys_off = checks, .total_changes = checks ? -2 : -1});
-    if (s->may_lose_triggers && !checks && !only_records) /* or DROP TABLE would not run their actions */
-        put_own_step(m, "PRAGMA foreign_keys = ON", 0);
-    put_own_step(m, "BEGIN IMMEDIATE", 0);
+    m->drops_tables = s->may_lose_triggers && !checks && !only_records;
+    m->needs_keys = s->depends_on_foreign_keys && !checks && !only_records;
     put_own_step(m,
                  "CREATE TABLE IF NOT EXISTS " MIGRATIONS_TABLE
                  "(name TEXT PRIMARY KEY, checksum TEXT NOT NULL, applied_at TEXT NOT NULL) WITHOUT ROWID",
@@ -372,27 +360,60 @@ static void build_pipeline(struct migration *m, const struct script *s, const st
             m, "UPDATE " MIGRATIONS_TABLE " SET applied_at = NULL WHERE name = ?1 AND " VIOLATIONS " > applied_at + 0",
             1);
     put_own_step(m, "UPDATE " MIGRATIONS_TABLE " SET applied_at = strftime('%Y-%m-%dT%H:%M:%fZ') WHERE name = ?1", 1);
-    put_own_step(m, "COMMIT", 0);
 }
 
-void migration_put_pipeline(const struct migration *m, struct hf_slice triggers, struct hf_buf *out)
+/* The step runs only if the one before it has succeeded. */
+static void put_next(struct hf_buf *out, uint32_t *n_steps, struct hf_step step)
 {
-    struct hf_pipeline pipeline;
+    struct hf_buf condition = {0};
+
+    if (*n_steps > 0)
+        hf_condition_put(&condition, HF_IF_OK, *n_steps - 1);
+    step.condition = hf_buf_slice(&condition);
+    hf_step_put(out, &step);
+    hf_buf_free(&condition);
+    ++*n_steps;
+}
+
+static void put_part(struct hf_buf *out, uint32_t *n_steps, struct migration_part *part)
+{
+    const struct migration *m = part->m;
+    struct hf_reader steps = hf_reader(hf_buf_slice(&m->steps));
     struct hf_buf args = {0};
     struct hf_step step;
 
-    if (m->triggers_step == 0 || hf_pipeline_parse(hf_buf_slice(&m->pipeline), &pipeline) != NULL) {
-        hf_buf_put(out, m->pipeline.data, m->pipeline.len);
-        return;
-    }
-    put_text_arg(&args, triggers.len != 0 ? triggers : hf_slice_str("{}"));
-    hf_pipeline_begin(out, pipeline.flags, &pipeline.stream);
-    for (uint32_t i = 0; hf_step_next(&pipeline.steps, &step); i++) {
-        if (i == m->triggers_step + 1 || i == m->replay_step)
+    part->first = *n_steps;
+    put_text_arg(&args, part->triggers.len != 0 ? part->triggers : hf_slice_str("{}"));
+    for (uint32_t i = 0; hf_step_next(&steps, &step); i++) {
+        if (m->triggers_step != 0 && (i == m->triggers_step + 1 || i == m->replay_step))
             step.args = hf_buf_slice(&args);
-        hf_step_put(out, &step);
+        put_next(out, n_steps, step);
     }
     hf_buf_free(&args);
+}
+
+/* The stream's total_changes() begins below 0, so that it is 0 for the first file. */
+uint32_t migration_put_pipeline(struct migration_part *parts, size_t n, struct hf_buf *out)
+{
+    struct hf_sql_stream stream = {.total_changes = parts[0].m->check_step != 0 ? -2 : -1};
+    bool drops_tables = false;
+    uint32_t n_steps = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        stream.foreign_keys_off |= parts[i].m->check_step != 0;
+        drops_tables |= parts[i].m->drops_tables;
+    }
+    hf_pipeline_begin(out, HF_PIPELINE_CLOSE, &stream);
+    if (drops_tables) /* or DROP TABLE would not run the actions */
+        put_next(out, &n_steps, (struct hf_step){.sql = hf_slice_str("PRAGMA foreign_keys = ON")});
+    put_next(out, &n_steps, (struct hf_step){.sql = hf_slice_str("BEGIN IMMEDIATE")});
+    for (size_t i = 0; i < n; i++) {
+        if (i > 0) /* it changes what the renames of later files do */
+            put_next(out, &n_steps, (struct hf_step){.sql = hf_slice_str("PRAGMA legacy_alter_table = OFF")});
+        put_part(out, &n_steps, &parts[i]);
+    }
+    put_next(out, &n_steps, (struct hf_step){.sql = hf_slice_str("COMMIT")});
+    return n_steps;
 }
 
 /* ---- files ----------------------------------------------------------------------------------------------- */
@@ -488,6 +509,12 @@ bool migrations_check(const struct migrations *all)
     return all->n != 0 || hf_tool_fail(false, "these files revert migrations; holdfast sql can run them");
 }
 
+static void append(struct migrations *all, const struct migration *m)
+{
+    all->at = hf_realloc(all->at, (all->n + 1) * sizeof *all->at);
+    all->at[all->n++] = *m;
+}
+
 static bool add_file(struct migrations *all, const char *path)
 {
     struct migration m = {.name = name_of(path)};
@@ -507,9 +534,8 @@ static bool add_file(struct migrations *all, const char *path)
     if (is_ok) {
         m.is_forward = script.is_forward;
         compute_checksum(&m, &summed);
-        build_pipeline(&m, &script, all);
-        all->at = hf_realloc(all->at, (all->n + 1) * sizeof *all->at);
-        all->at[all->n++] = m;
+        build_steps(&m, &script, all);
+        append(all, &m);
     } else {
         hf_free(m.name);
     }
@@ -603,12 +629,30 @@ bool migrations_add(struct migrations *all, const char *path)
     return add_file(all, path);
 }
 
+bool migrations_add_code(struct migrations *all, const char *path, const char *label)
+{
+    struct migration m = {0};
+    struct hf_buf args = {0};
+    char why[256];
+
+    if (hf_text_read(path, FILE_BYTES_MAX, &all->source, why, sizeof why) != 0)
+        return hf_tool_fail(false, "cannot read %s: %s", path, why);
+    m.name = hf_strdup(path);
+    put_text_arg(&args, hf_slice_str(label ? label : last_part(path)));
+    put_text_arg(&args, hf_buf_slice(&all->source));
+    put_step(&m, 0, hf_slice_str("CALL hf_deploy(?, ?)"), hf_buf_slice(&args));
+    hf_buf_free(&args);
+    append(all, &m);
+    return true;
+}
+
 void migrations_free(struct migrations *all)
 {
     for (size_t i = 0; i < all->n; i++) {
         hf_free(all->at[i].name);
-        hf_buf_free(&all->at[i].pipeline);
+        hf_buf_free(&all->at[i].steps);
         hf_buf_free(&all->at[i].lines);
     }
     hf_free(all->at);
+    hf_buf_free(&all->source);
 }

@@ -139,9 +139,33 @@ static bool plan_counter(struct table_import *t)
     return is_ok;
 }
 
+/* Only the current version is imported. A literal would end at a zero byte. */
+static bool plan_deployment(struct table_import *t)
+{
+    static const char query[] = "SELECT printf('CALL hf_deploy(%Q, %Q)', label, source) FROM hf_code WHERE version ="
+                                " (SELECT max(version) FROM hf_code) AND NOT instr(CAST(source AS BLOB), x'00')";
+    struct grid call = {0};
+    bool is_ok = table_query(t, SOURCE, query, NULL, &call) &&
+                 (call.n_rows != 0 || table_fail(t, "it has no version, or the current one contains a zero byte"));
+
+    if (is_ok)
+        hf_buf_put_slice(&t->after, hf_slice_str(grid_at(&call, 0, 0)));
+    grid_free(&call);
+    return is_ok;
+}
+
 bool table_plan_new(struct table_import *t)
 {
-    return plan_creation(t) && plan_counter(t);
+    return t->source.kind == TABLE_CODE ? plan_deployment(t) : plan_creation(t) && plan_counter(t);
+}
+
+bool table_describe_source(struct table_import *t)
+{
+    bool is_ok = table_describe(t, SOURCE, t->from, &t->source);
+
+    if (strcasecmp(t->to, "hf_code") == 0)
+        t->source.kind = TABLE_CODE;
+    return is_ok;
 }
 
 /* ---- one table ------------------------------------------------------------------------------------------- */
@@ -191,12 +215,36 @@ static bool prepare(struct table_import *t, bool is_first_attempt)
     return !has_rows || (table_check_columns(t) && plan_counter(t));
 }
 
+/* Replacing adds a version, so the cluster keeps its earlier ones. */
+static void import_code(struct table_import *t)
+{
+    struct grid version = {0};
+    struct hf_buf call = {0};
+    struct hf_reader statements;
+    struct hf_slice statement;
+
+    if (!table_describe(t, CLUSTER, t->to, &t->target) ||
+        !import_decide(t->im, IMPORT_TABLES, hf_slice_str(t->to), t->target.kind != TABLE_ABSENT) ||
+        !plan_deployment(t))
+        return;
+    statements = hf_reader(hf_buf_slice(&t->after));
+    statement = hf_read_slice(&statements);
+    hf_buf_put(&call, statement.ptr, statement.len);
+    t->im->counts[IMPORT_TABLES] += table_query(t, CLUSTER, table_text(&call), NULL, &version);
+    grid_free(&version);
+    hf_buf_free(&call);
+}
+
 static bool import_table(struct table_import *t)
 {
     uint64_t n_kept = t->im->counts[IMPORT_KEPT];
 
-    if (!table_describe(t, SOURCE, t->from, &t->source))
+    if (!table_describe_source(t))
         return false;
+    if (t->source.kind == TABLE_CODE) {
+        import_code(t);
+        return false;
+    }
     for (unsigned i = 0; i < ATTEMPTS_MAX; i++) {
         t->im->counts[IMPORT_KEPT] = n_kept;
         t->before.len = t->after.len = t->n_different = 0;

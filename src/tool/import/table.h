@@ -32,6 +32,7 @@ enum table_kind {
     TABLE_DERIVED,     /* a view or fts5vocab */
     TABLE_EXTERNAL,    /* FTS5 with external content */
     TABLE_CONTENTLESS, /* FTS5 */
+    TABLE_CODE,        /* hf_code, which only hf_deploy writes */
 };
 
 struct column {
@@ -83,6 +84,8 @@ bool table_list(struct table_import *all, struct grid *names);
 bool table_is_selected(const struct import *im, const char *name);
 /* Fills `before` and `after` with the statements that create a described table. */
 bool table_plan_new(struct table_import *t);
+/* Describes the source's table. A plain copy of hf_code is an ordinary one. */
+bool table_describe_source(struct table_import *t);
 /* Appends the statement that rebuilds an FTS5 table from its external content. */
 void table_put_rebuild(struct hf_buf *out, const char *name);
 void table_end_import(struct table_import *t);

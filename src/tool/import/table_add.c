@@ -41,7 +41,7 @@ static bool describe_tables(struct addition *a)
             continue;
         *t = (struct table_import){.im = a->all.im, .db = a->all.db, .from = name, .to = name, .is_new = true};
         a->n++;
-        is_ok = table_describe(t, SOURCE, name, &t->source);
+        is_ok = table_describe_source(t);
         if (is_ok && t->source.kind == TABLE_CONTENTLESS)
             is_ok = table_fail(t, "a contentless full-text table has no rows to read; select the others with --table");
     }

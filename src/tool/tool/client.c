@@ -194,6 +194,22 @@ static bool learn_members(struct hf_tool *tool)
     return true;
 }
 
+int hf_tool_ask(struct hf_tool *tool, struct hf_tool_request *r, unsigned repeat)
+{
+    enum hf_tool_outcome outcome = hf_tool_send(tool, r, repeat);
+    int code = HF_TOOL_OK;
+
+    if (outcome != HF_TOOL_ANSWERED && !*tool->client.why)
+        return r->exit;
+    if (outcome != HF_TOOL_ANSWERED)
+        hf_tool_fail_once(&code, r->exit, "%s%s", tool->client.why,
+                          outcome == HF_TOOL_MAYBE_EXECUTED ? "; the command may have been executed" : "");
+    for (size_t i = 0; i < r->n_replies; i++)
+        if (hf_tool_is_error(r->replies[i], NULL))
+            hf_tool_fail_once(&code, HF_TOOL_FAILED, "%s", r->replies[i]->str);
+    return code;
+}
+
 void hf_tool_allow_long_replies(struct hf_tool *tool, uint32_t seconds)
 {
     tool->client.long_reply_s = seconds;

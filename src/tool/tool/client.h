@@ -68,6 +68,8 @@ bool hf_tool_open(struct hf_tool *tool);
  * ends or a signal stops it. It calls hf_tool_open if the tool has never been connected. Unless all commands are
  * answered, tool->client.why has the cause, or is empty if hf_tool_open has printed it. */
 enum hf_tool_outcome hf_tool_send(struct hf_tool *tool, struct hf_tool_request *r, unsigned repeat);
+/* hf_tool_send for commands that must all succeed. Returns the exit code, and has printed the first error. */
+int hf_tool_ask(struct hf_tool *tool, struct hf_tool_request *r, unsigned repeat);
 /* Unless --timeout was given, waits this long for a reply, on the current connection and on later ones. */
 void hf_tool_allow_long_replies(struct hf_tool *tool, uint32_t seconds);
 /* Makes `copy` a client without a connection that has the options of `tool` and what it has learned. */

@@ -127,7 +127,7 @@ static void add_name(void *data, const char *name, const redisReply *map)
     hf_buf_put(data, name, strlen(name) + 1);
 }
 
-int hf_tool_list_tenant_databases(struct hf_tool *tool, const char *pattern, hf_tool_sql_database_cb cb, void *data)
+int hf_tool_visit_tenants(struct hf_tool *tool, const char *pattern, int (*cb)(void *data), void *data)
 {
     struct hf_buf names = {0};
     int code = hf_tool_list_tenants(tool, pattern, true, add_name, &names);
@@ -137,7 +137,7 @@ int hf_tool_list_tenant_databases(struct hf_tool *tool, const char *pattern, hf_
         enum hf_tool_entry entry = hf_tool_enter_tenant(tool, (const char *)names.data + at);
 
         if (entry == HF_TOOL_ENTERED)
-            code = hf_tool_list_sql_databases(tool, HF_PAGES_DEFAULT, cb, data);
+            code = cb(data);
         else if (entry != HF_TOOL_NO_TENANT)
             code = HF_TOOL_FAILED;
     }
@@ -145,6 +145,24 @@ int hf_tool_list_tenant_databases(struct hf_tool *tool, const char *pattern, hf_
         hf_tool_use_tenant(tool, NULL, 0);
     hf_buf_free(&names);
     return code;
+}
+
+struct listing {
+    struct hf_tool *tool;
+    hf_tool_sql_database_cb cb;
+    void *data;
+};
+
+static int list_in_tenant(void *data)
+{
+    const struct listing *l = data;
+
+    return hf_tool_list_sql_databases(l->tool, HF_PAGES_DEFAULT, l->cb, l->data);
+}
+
+int hf_tool_list_tenant_databases(struct hf_tool *tool, const char *pattern, hf_tool_sql_database_cb cb, void *data)
+{
+    return hf_tool_visit_tenants(tool, pattern, list_in_tenant, &(struct listing){tool, cb, data});
 }
 
 static void take_options(void *data, const struct hf_tool_sql_database *database)
@@ -181,18 +199,10 @@ size_t hf_tool_sql_option_words(unsigned on, unsigned off, struct hf_slice *word
 int hf_tool_change_sql_database(struct hf_tool *tool, const struct hf_slice *words, size_t n)
 {
     struct hf_tool_request r = {0};
-    enum hf_tool_outcome outcome;
-    int code = HF_TOOL_OK;
+    int code;
 
     hf_tool_add(&r, words, n);
-    outcome = hf_tool_send(tool, &r, HF_TOOL_IF_NOT_EXECUTED);
-    if (outcome != HF_TOOL_ANSWERED && !*tool->client.why)
-        code = r.exit;
-    else if (outcome != HF_TOOL_ANSWERED)
-        hf_tool_fail_once(&code, r.exit, "%s%s", tool->client.why,
-                          outcome == HF_TOOL_MAYBE_EXECUTED ? "; the command may have been executed" : "");
-    else if (hf_tool_is_error(r.replies[0], NULL))
-        hf_tool_fail_once(&code, HF_TOOL_FAILED, "%s", r.replies[0]->str);
+    code = hf_tool_ask(tool, &r, HF_TOOL_IF_NOT_EXECUTED);
     hf_tool_request_free(&r);
     return code;
 }

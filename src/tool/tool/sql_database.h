@@ -34,6 +34,9 @@ int hf_tool_list_sql_databases(struct hf_tool *tool, const char *pattern, hf_too
  * root, and tool->client.why has the cause. */
 enum hf_tool_entry { HF_TOOL_ENTERED, HF_TOOL_NO_TENANT, HF_TOOL_ENTRY_REFUSED, HF_TOOL_ENTRY_UNANSWERED };
 enum hf_tool_entry hf_tool_enter_tenant(struct hf_tool *tool, const char *name);
+/* Binds the tool to each tenant that matches, and calls `cb`, until that returns another exit code than HF_TOOL_OK.
+ * Returns the exit code; if a tenant cannot be entered, tool->client.why has the cause. */
+int hf_tool_visit_tenants(struct hf_tool *tool, const char *pattern, int (*cb)(void *data), void *data);
 /* Like hf_tool_list_sql_databases, for the database of each tenant that matches. The tool is bound to that tenant
  * during the callback. */
 int hf_tool_list_tenant_databases(struct hf_tool *tool, const char *pattern, hf_tool_sql_database_cb cb, void *data);
