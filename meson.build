@@ -59,8 +59,8 @@ layers = {
   'front': ['local', 'client', 'load', 'notify', 'redis', 'kafka', 'http', 'ui', 'hrana'],
   'server': ['config', 'supervisor', 'server'],
   'extension': ['reach', 'extension'],
-  'tool': ['tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'tenants', 'topics', 'bench', 'rebalance',
-    'dev', 'setup', 'docgen'],
+  'tool': ['tool', 'replay', 'shell', 'data', 'follow', 'import', 'database', 'tenants', 'timers', 'topics', 'bench',
+    'rebalance', 'dev', 'setup', 'docgen'],
 }
 inc = include_directories('include', 'src/common', 'src/raft', 'src/storage', 'src/machine', 'src/shard', 'src/front',
   'src/server', 'src/extension', 'src/tool')

@@ -131,7 +131,7 @@ def test_losses_are_named_and_a_target_avoids_them():
             ["SET", "leased", "v"], ["HF.LEASE", "ATTACH", lease, "leased"], ["HF.LOCK", "lock\x1b", 600_000],
             ["XADD", "wide", "1-1", "n" * 16378, "v" * 16378, "f", "w" * 2097146],
             ["HF.SESSION", "OPEN", 600_000], ["HF.TOPIC", "CREATE", "orders"], ["SCRIPT", "LOAD", "return 1"],
-            ["SQL.EXEC", "CREATE TABLE t(x)"],
+            ["SQL.EXEC", "CREATE TABLE t(x)"], ["HF.TIMER", "SET", "later", "AT", LATER, "INCR", "n"],
             ["HF.TENANT", "CREATE", "ada", "secret"], ["HSET", "h", "a", 1, "b", 2, "c", 3],
             ["HPEXPIREAT", "h", LATER, "FIELDS", 1, "a"], ["HPEXPIREAT", "h", LATER + 60_000, "FIELDS", 1, "c"],
             *(["XADD", "s", "IDMP", who, i, "*", "f", "v"] for who, i in ("p1", "p2", "q1")),

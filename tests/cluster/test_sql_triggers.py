@@ -133,7 +133,7 @@ def test_a_copy_refuses_commands_until_its_owner_chooses():
                      ("database", "create", copies[2], backup, "--from", name),
                      *(("import", file, "--sql-database", copy) for copy in copies[3:5]),
                      ("database", "create", copies[5], "--from", f"{name}-rehearsal")):
-            assert "writes that fire them fail" in run(node, *args), args
+            assert "writes that do so fail" in run(node, *args), args
         assert "hf_commands" not in run(node, "import", file, "--sql-database", name, "--existing", "replace")
     assert described(node, name) == {} and run(node, "database", "list", copies[0]).endswith("commands=refuse\n")
     for copy in copies:

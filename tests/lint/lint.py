@@ -74,7 +74,7 @@ LAYERS = {
         "timer": "acl command sql store topic",
         "placement": "acl command common coord group sql store timer topic transaction entry",
         "tenant": "acl command common coord records sql store topic",
-        "export": "acl command dump engine inspect rdb records script store stream topic",
+        "export": "acl command dump engine inspect rdb records script store stream timer topic",
         "apply": "command common placement records sql store topic entry trace",
     },
     "shard": {
@@ -133,13 +133,14 @@ LAYERS = {
                   "records acl coord pipeline placement script sql store tenant topic transaction types uv",
         "shell": "tool inspect pipeline",
         "data": "tool archive cipher command config datadir entry export local rdb replay resp inspect object records "
-                "common dialect engine placement script store topic transaction shell uv",
+                "common dialect engine placement script store timer topic transaction shell uv",
         "follow": "tool command local rdb resp tls uv",
         "import": "follow tool data replay archive batch command config dump inspect local rdb records resp script "
-                  "acl defaults dialect engine entry export group pipeline shell sql store topic uv",
-        "tenants": "tool data import acl command store",
+                  "acl defaults dialect engine entry export group pipeline shell sql store timer topic uv",
+        "tenants": "tool data import acl command export store",
         "database": "extension tool data import shell pipeline store",
         "rebalance": "tool config entry command local pipeline",
+        "timers": "tool",
         "topics": "tool batch",
         "bench": "tool batch",
         "dev": "tool config data replay",

@@ -8,6 +8,7 @@
 #include "store/long.h"
 #include "store/pages.h"
 #include "store/realms.h"
+#include "timer/timer.h"
 
 #define WRITE_BYTES     (256u << 10)
 #define WRITE_STEPS_MAX 65536u /* between two calls of `write`, through which the caller cancels */
@@ -231,6 +232,12 @@ static bool note_script(void *data, struct hf_slice sha, struct hf_slice source)
     return true;
 }
 
+static bool note_timer(void *data, const struct hf_stored_timer *t)
+{
+    export_note_loss(data, HF_LOSS_TIMERS, 0, t->name);
+    return true;
+}
+
 static uint64_t count_tenants(struct hf_store *s)
 {
     struct hf_realm realm;
@@ -244,7 +251,11 @@ static uint64_t count_tenants(struct hf_store *s)
 static void note_losses(struct export_run *run)
 {
     struct hf_export *e = run->e;
+    uint64_t cursor = 0;
 
+    do
+        cursor = hf_timers_scan(run->store, cursor, PAGE_KEYS, note_timer, e);
+    while (cursor != 0 && export_step(run));
     e->losses[HF_LOSS_TABLES].n +=
         (hf_store_pages_state(run->store).n_pages != 0) + hf_pages_totals(hf_store_pages(run->store)).n_named;
     e->losses[HF_LOSS_TENANTS].n += count_tenants(run->store);

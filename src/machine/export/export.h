@@ -27,6 +27,7 @@ enum hf_export_loss {
     HF_LOSS_SESSIONS,
     HF_LOSS_TOPICS,
     HF_LOSS_TABLES,
+    HF_LOSS_TIMERS,
     HF_LOSS_TENANTS,
     HF_LOSS_USERS,
     HF_LOSS_SCRIPTS,

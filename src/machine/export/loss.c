@@ -29,6 +29,7 @@ static const struct {
     [HF_LOSS_SESSIONS] = {"sessions", "session", "sessions", "omitted"},
     [HF_LOSS_TOPICS] = {"topics", "topic", "topics", "omitted, with all records and consumer groups"},
     [HF_LOSS_TABLES] = {"sql_databases", "SQL database", "SQL databases", "omitted; use holdfast export --sqlite"},
+    [HF_LOSS_TIMERS] = {"timers", "timer", "timers", "omitted; holdfast timer list --json returns them"},
     [HF_LOSS_TENANTS] = {"tenants", "tenant", "tenants", "omitted, with all keys; use holdfast tenant export"},
     [HF_LOSS_USERS] = {"users", "user", "users", "omitted; ACL LIST returns the rules"},
     [HF_LOSS_SCRIPTS] = {"scripts", "cached script", "cached scripts", "omitted; clients load scripts again"},

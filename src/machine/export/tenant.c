@@ -4,6 +4,7 @@
 
 #include "acl/caller.h"
 #include "acl/tenant_record.h"
+#include "base/util.h"
 #include "command/realm.h"
 #include "engine/erasure.h"
 #include "records/records.h"
@@ -12,6 +13,7 @@
 #include "store/long.h"
 #include "store/realm_grants.h"
 #include "store/realm_pages.h"
+#include "timer/timer.h"
 #include "topic/place.h"
 #include "topic/realm.h"
 #include "topic/remains.h"
@@ -95,6 +97,8 @@ static void copy_key(struct hf_extraction *x, struct hf_slice name, struct hf_bu
     if (hf_store_selected(x->from) == HF_DATABASE_BROKER &&
         (hf_slice_eq(name, HF_OWNERS_KEY) || hf_slice_eq(name, HF_REALM_MIGRATIONS_KEY))) /* they name users */
         return;
+    if (hf_store_selected(x->from) == HF_DATABASE_BROKER && hf_timers_is_row(name))
+        return;
     k.n_omitted = hf_store_selected(x->from) == HF_DATABASE_BROKER && hf_remains_are_in_tail(x->from, name);
     if (k.n_omitted != 0)
         hf_buf_put_slice(tails, name);
@@ -152,6 +156,53 @@ static bool copy_script(void *data, struct hf_slice name, struct hf_slice text)
     if (!hf_script_copy_row(x->to, name, text))
         hf_store_fail(x->to, HF_E_LIMIT, "the tenant has more scripts than an export can contain");
     return hf_extraction_step(x);
+}
+
+/* ---- timers ---------------------------------------------------------------------------------------------- */
+
+bool hf_export_is_owner(const char *tenant, struct hf_slice rules)
+{
+    char unrestricted[HF_TENANT_NAME_MAX + 40];
+
+    snprintf(unrestricted, sizeof unrestricted, "on * tenant=%s ~\\* &\\* +@all", tenant);
+    return hf_glob_match(hf_slice_str(unrestricted), rules, false);
+}
+
+bool hf_export_has_owner(struct hf_store *s, const char *tenant)
+{
+    struct hf_slice rules;
+
+    return hf_store_user_get(s, hf_slice_str(tenant), &rules) && hf_export_is_owner(tenant, rules);
+}
+
+struct timers {
+    struct hf_extraction *x;
+    bool has_any;
+};
+
+/* The root orders its timers by slot, so the rows of a tenant cannot be copied. */
+static bool copy_timer(void *data, const struct hf_stored_timer *t)
+{
+    struct timers *all = data;
+    struct hf_stored_timer held = *t;
+
+    held.state = HF_TIMER_HELD;
+    hf_timer_put(all->x->to, t->revision, &held);
+    all->has_any = true;
+    return hf_extraction_step(all->x);
+}
+
+static void copy_timers(struct hf_extraction *x, const char *tenant)
+{
+    struct timers all = {.x = x};
+    uint64_t cursor = 0;
+
+    do {
+        cursor = hf_timers_scan(x->from, cursor, SCAN_KEYS, copy_timer, &all);
+        hf_store_rest(x->from);
+    } while (cursor != 0 && hf_extraction_step(x));
+    if (all.has_any && hf_export_has_owner(x->from, tenant))
+        hf_store_setting_put(x->to, hf_slice_str(HF_EXPORT_OWNER), hf_slice_str(tenant));
 }
 
 /* ---- data outside the realm's rows ----------------------------------------------------------------------- */
@@ -278,6 +329,7 @@ int hf_export_past_tenant(struct hf_extraction *x, const char *name)
     (void)hf_store_enter(x->from, realm);
     for (unsigned database = 0; database <= HF_DATABASE_BROKER; database++)
         copy_database(x, database);
+    copy_timers(x, name);
     hf_store_script_visit(x->from, hf_slice_str(""), copy_script, x);
     (void)hf_store_enter(x->from, 0);
     copy_segments(x, realm);

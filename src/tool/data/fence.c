@@ -5,6 +5,8 @@
 #include "entry/entry.h"
 #include "inspect/inspect.h"
 #include "inspect/show.h"
+#include "store/realms.h"
+#include "timer/timer.h"
 #include "tool/tools.h"
 #include "topic/fence.h"
 #include "transaction/ops.h"
@@ -113,6 +115,25 @@ static int leave_archive(const char *database, bool suspends, bool *is_suspended
     return rc;
 }
 
+static int find_timers(const char *database, bool *has_timers, char *why, size_t why_size)
+{
+    struct hf_show *show;
+    struct hf_store *s;
+    uint64_t realm = 0;
+    int rc = hf_show_open_store(database, HF_LEVEL_MAX, &show, why, why_size);
+
+    if (rc != 0)
+        return rc;
+    s = hf_show_store(show);
+    do {
+        (void)hf_store_enter(s, realm);
+        *has_timers = hf_timer_queue_next(s, 0) != HF_TIMER_QUEUES;
+        (void)hf_store_enter(s, 0);
+    } while (!*has_timers && (realm = hf_store_realm_next(s, HF_REALMS_BROKER, realm)) != 0);
+    hf_show_close(show);
+    return 0;
+}
+
 int hf_fence_state(const char *database, const struct hf_fence_options *options, uint64_t last_index,
                    struct hf_slice configuration, struct hf_fence *out, char *why, size_t why_size)
 {
@@ -123,6 +144,8 @@ int hf_fence_state(const char *database, const struct hf_fence_options *options,
     *out = (struct hf_fence){.start.index = (last_index > token_index ? last_index : token_index) + INDEX_STEP,
                              .start.term = info.meta.applied_term,
                              .start.old_index = info.meta.applied_index};
+    if (rc == 0 && info.broker_rows != 0)
+        rc = find_timers(database, &out->has_timers, why, why_size);
     if (rc == 0 && options->archive != HF_FENCE_KEEP_ARCHIVE)
         rc = leave_archive(database, options->archive == HF_FENCE_SUSPEND_ARCHIVE, &out->is_archive_suspended, why,
                            why_size);
@@ -144,6 +167,11 @@ void hf_fence_describe(const struct hf_fence *fence, struct hf_buf *out)
                   fence->start.index, fence->start.index << 16);
     if (fence->has_gap)
         hf_buf_printf(out, "\nNew records of topics follow a gap in the offsets, so that no consumer skips them.");
+    if (fence->has_timers)
+        hf_buf_printf(
+            out,
+            "\nThe timers are held, because they may have fired since. Check them with holdfast timer list --all,\n"
+            "and release them with holdfast timer resume --all.");
 }
 
 void hf_fence_describe_archive(const struct hf_fence *fence, struct hf_buf *out)

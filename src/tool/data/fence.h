@@ -36,6 +36,7 @@ struct hf_fence_options {
 struct hf_fence {
     struct hf_offline_start start; /* the caller releases its entry */
     bool has_gap;                  /* in the offsets of topics */
+    bool has_timers;               /* in the root or in a tenant */
     bool is_archive_suspended;
 };
 

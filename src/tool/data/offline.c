@@ -277,7 +277,7 @@ static void print_content(const struct content *c, const struct hf_segments_summ
         printf("  tenants      %u in the cluster; the keys, tables and scripts above are those of the root\n",
                c->other.tenants);
     if (c->state.broker_rows != 0)
-        printf("  topics       %" PRIu64 " rows of topics, groups and producers\n", c->state.broker_rows);
+        printf("  topics       %" PRIu64 " rows of topics, groups, producers and timers\n", c->state.broker_rows);
     if (records->n_segments != 0)
         printf("  records      %" PRIu64 " segments, %" PRIu64 " blocks, %" PRIu64 " bytes\n", records->n_segments,
                records->n_blocks, records->bytes);

@@ -329,6 +329,7 @@ static bool create_node(struct restoring *r, uint32_t i, const char *dir, const 
                                *plan->cluster_word ? plan->cluster_word : cluster_word, &fence.start, database, seed,
                                r->why, sizeof r->why);
     r->lowest.has_gap = fence.has_gap;
+    r->lowest.has_timers |= fence.has_timers;
     r->lowest.is_archive_suspended = fence.is_archive_suspended;
     if (i == 0 || fence.start.index < r->lowest.start.index)
         r->lowest.start.index = fence.start.index;

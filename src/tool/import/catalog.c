@@ -321,6 +321,7 @@ bool import_check_omissions(const struct import *im, const struct import_source 
     put_count(&line, plan->table_patterns.len != 0, tables ? hf_store_pages_state(tables->store).n_pages : 0,
               "pages of SQL tables (--table)");
     put_count(&line, im->tool->sql_database != NULL, n_databases, "named SQL databases (--sql-database)");
+    put_count(&line, plan->timer_patterns.len != 0, import_count_timers(s, "*"), "timers (--timer)");
     is_refused = line.len != 0 && plan->lacks_selection && !plan->allows_loss;
     put_count(&line, false, hf_store_lease_count(store), "leases");
     put_count(&line, false, hf_store_session_count(store), "sessions");

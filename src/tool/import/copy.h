@@ -18,7 +18,8 @@ struct hf_import_copy {
 int hf_import_copy(struct hf_tool *tool, const struct hf_import_copy *copy);
 /* The same for the current content of the source, which passes through a temporary file. */
 int hf_import_copy_current(struct hf_tool *tool, const struct hf_import_copy *copy);
-/* If the new triggers of a database use hf_commands, makes it refuse those unless it discards them, and says so. */
+/* If a database has received code, or triggers that use hf_commands, makes it refuse those rows unless it discards
+ * them, and says so. */
 void hf_import_protect_source(struct hf_tool *tool, const char *copy);
 
 #endif

@@ -49,6 +49,7 @@ static void print_help(void)
            "      --group PATTERN         the offsets of consumer groups, which must have no members; may be repeated\n"
            "      --table PATTERN         SQL tables that are absent, and the missing rows of those that exist. Later\n"
            "                              rows stay, and no trigger fires; may be repeated\n"
+           "      --timer PATTERN         timers, which are held until `holdfast timer resume`; may be repeated\n"
            "      --tables                the whole SQL database, like a SQLite file; not with other options above\n\n"
            "      --sql-database NAME     import SQL into this database instead of `default`. From a backup or an\n"
            "                              archive, it takes the database of this name, as a whole unless --table is\n"
@@ -125,13 +126,15 @@ static const char *check_tables_and_groups(const struct request *r)
 
     if (p->group_patterns.len != 0 && is_sql_file(r))
         return "--group needs a backup or an archive";
+    if (p->timer_patterns.len != 0 && (is_sql_file(r) || r->kind == SOURCE_RDB))
+        return "--timer needs a backup or an archive";
     if (*p->table_prefix && p->table_patterns.len == 0)
         return "--table-prefix needs --table";
     if (p->group_topic_patterns.len != 0 && p->group_patterns.len == 0)
         return "--group-topic needs --group";
     if (p->group_patterns.len != 0 && !r->existing && !r->keeps &&
         (p->has_keys || p->has_functions || p->has_users || p->has_settings || p->topic_patterns.len != 0 ||
-         p->table_patterns.len != 0))
+         p->table_patterns.len != 0 || p->timer_patterns.len != 0))
         return "--group needs --existing if other objects are imported too; --group-topic selects a group's topics";
     return NULL;
 }
@@ -140,7 +143,8 @@ static const char *check_tables_and_groups(const struct request *r)
 static const char *complete_request(struct request *r)
 {
     struct import_plan *p = &r->plan;
-    bool needs_state = p->has_users || p->has_settings || p->topic_patterns.len != 0 || has_tables_or_groups(p);
+    bool needs_state = p->has_users || p->has_settings || p->topic_patterns.len != 0 || p->timer_patterns.len != 0 ||
+                       has_tables_or_groups(p);
     bool has_moment = hf_moment_is_given(&r->from);
     const char *error;
 
@@ -156,7 +160,7 @@ static const char *complete_request(struct request *r)
         return "--topic and --group need all shards, so they cannot be combined with --shard";
     if (r->kind == SOURCE_RDB && needs_state &&
         (access(r->from.archive, R_OK) == 0 || strcmp(r->from.archive, "-") == 0))
-        return "--users, --settings, --topic, --group and --table need a backup or an archive";
+        return "--users, --settings, --topic, --group, --timer and --table need a backup or an archive";
     if (r->kind != SOURCE_RDB && r->files.is_single)
         return "--single-file needs a file of Redis";
     if (*p->topic_prefix && p->topic_patterns.len == 0)
@@ -245,6 +249,7 @@ static int load(struct import *im, const struct import_source *source)
     else if (plan->existing != IMPORT_FAIL || im->is_resumed || check_absence(im, source))
         (void)run_pass(im, source, IMPORT_WRITING);
     import_print_result(im);
+    hf_import_report_held(plan->is_dry ? 0 : counts[IMPORT_TIMERS], im->tool->tenant);
     if (im->exit == HF_TOOL_OK &&
         counts[IMPORT_FAILED] + counts[IMPORT_ELSEWHERE] + counts[IMPORT_CONFLICTS] + counts[IMPORT_ORPHANS] != 0)
         return HF_TOOL_FAILED;
@@ -395,7 +400,7 @@ static int run_live(struct hf_tool *tool, struct request *r)
                             p->has_users || p->has_settings || p->has_tables || *p->topic_prefix || r->existing ||
                             r->keeps || p->is_dry || hf_moment_is_given(&r->from) || r->from.history || r->from.shard ||
                             r->from.key_file || r->files.is_single || p->table_patterns.len != 0 || *p->table_prefix ||
-                            p->group_topic_patterns.len != 0 || tool->sql_database ||
+                            p->group_topic_patterns.len != 0 || p->timer_patterns.len != 0 || tool->sql_database ||
                             import_has_operand_options(&r->operand);
 
     if (hf_tool_refuses_tenant(tool, "the import from a running server"))
@@ -462,6 +467,7 @@ int hf_tool_import(struct hf_tool *tool, int argc, char **argv)
         {"--table-prefix", .text = &p->table_prefix},
         {"--group", .needs = "a pattern", .take = hf_import_take_pattern, .data = &p->group_patterns},
         {"--group-topic", .needs = "a pattern", .take = hf_import_take_pattern, .data = &p->group_topic_patterns},
+        {"--timer", .needs = "a pattern", .take = hf_import_take_pattern, .data = &p->timer_patterns},
         {"--exclude-topic", .needs = "a pattern", .take = hf_import_take_pattern, .data = &r.live.excluded_topics},
         {"--exclude-group", .needs = "a pattern", .take = hf_import_take_pattern, .data = &r.live.excluded_groups},
         {"--existing", .needs = "keep, replace or fail", .text = &r.existing},
@@ -490,6 +496,7 @@ int hf_tool_import(struct hf_tool *tool, int argc, char **argv)
     hf_buf_free(&p->topic_patterns);
     hf_buf_free(&p->table_patterns);
     hf_buf_free(&p->group_patterns);
+    hf_buf_free(&p->timer_patterns);
     hf_buf_free(&p->group_topic_patterns);
     hf_buf_free(&r.live.excluded_topics);
     hf_buf_free(&r.live.excluded_groups);

@@ -39,7 +39,7 @@ enum import_existing { IMPORT_KEEP, IMPORT_REPLACE, IMPORT_FAIL };
 struct import_plan {
     enum import_existing existing;
     struct hf_buf key_patterns, topic_patterns; /* each as by hf_buf_put_slice */
-    struct hf_buf table_patterns, group_patterns, group_topic_patterns;
+    struct hf_buf table_patterns, group_patterns, group_topic_patterns, timer_patterns;
     uint64_t database; /* UINT64_MAX = all */
     const char *topic_prefix, *table_prefix;
     bool has_keys, has_functions, has_users, has_settings, has_tables;
@@ -47,7 +47,7 @@ struct import_plan {
     bool allows_loss, lacks_selection;
     const struct hf_import_copy *copy; /* or NULL */
     const char *tenant;                /* only its shard of the source is needed; or NULL */
-    bool is_staged, may_lack_topics;   /* see tenant.h */
+    bool is_staged, is_whole;          /* see tenant.h */
 };
 
 enum import_pass {
@@ -67,6 +67,7 @@ enum import_count {
     IMPORT_OFFSETS,
     IMPORT_TABLES,
     IMPORT_ROWS,
+    IMPORT_TIMERS,
 
     IMPORT_RECORDS,
     IMPORT_REPLACED, /* known only in a dry run */
@@ -260,6 +261,11 @@ redisReply *import_read(struct hf_store *store, struct hf_slice *words, size_t n
 void import_read_flat(struct hf_store *store, struct hf_slice *words, size_t n, struct hf_reply *out);
 /* Reports what the state has that is never imported, or was not requested. Returns false if no option asks for that. */
 bool import_check_omissions(const struct import *im, const struct import_source *s);
+
+/* ---- timers.c -------------------------------------------------------------------------------------------- */
+
+bool import_timers(struct import *im, const struct import_source *s);
+uint64_t import_count_timers(const struct import_source *s, const char *pattern);
 
 /* ---- table_add.c ----------------------------------------------------------------------------------------- */
 

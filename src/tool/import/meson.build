@@ -41,6 +41,7 @@ sources = files(
   'table_sql.c',
   'tables.c',
   'tenant.c',
+  'timers.c',
   'topic.c',
   'topic_check.c',
 )

@@ -19,6 +19,7 @@ static const struct {
     [IMPORT_OFFSETS] = {"offset", "group_offsets", "group offsets"},
     [IMPORT_TABLES] = {"table", "tables", "tables"},
     [IMPORT_ROWS] = {"row", "rows", "rows"},
+    [IMPORT_TIMERS] = {"timer", "timers", "timers"},
     [IMPORT_RECORDS] = {NULL, "records", "records"},
     [IMPORT_REPLACED] = {NULL, "replaced", "in place of existing ones"},
     [IMPORT_KEPT] = {NULL, "kept", "kept as they were"},

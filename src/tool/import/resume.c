@@ -31,6 +31,7 @@ static void choose_name(struct import *im, const struct import_source *s)
     hf_buf_put_slice(&all, hf_buf_slice(&p->table_patterns));
     hf_buf_put_slice(&all, hf_slice_str(p->table_prefix));
     hf_buf_put_slice(&all, hf_buf_slice(&p->group_patterns));
+    hf_buf_put_slice(&all, hf_buf_slice(&p->timer_patterns));
     if (im->tool->sql_database)
         hf_buf_put_slice(&all, W(im->tool->sql_database));
     hf_buf_put_slice(&all, hf_buf_slice(&p->group_topic_patterns));

@@ -41,8 +41,8 @@ static bool add_slot_of_pattern(struct hf_slots *slots, struct hf_slice pattern,
 void import_wanted_slots(const struct import *im, enum hf_untagged untagged, struct hf_slots *out)
 {
     const struct import_plan *p = im->plan;
-    bool wants_all =
-        p->topic_patterns.len != 0 || p->group_patterns.len != 0 || (p->has_keys && p->key_patterns.len == 0);
+    bool wants_all = p->topic_patterns.len != 0 || p->group_patterns.len != 0 || p->timer_patterns.len != 0 ||
+                     (p->has_keys && p->key_patterns.len == 0);
 
     *out = (struct hf_slots){0};
     if (p->tenant) {

@@ -95,8 +95,8 @@ static bool can_refuse_commands(struct hf_tool *tool)
 
 bool import_has_commands(struct hf_tool *tool, const char *database)
 {
-    static const char query[] =
-        "SELECT 1 FROM sqlite_schema WHERE type = 'trigger' AND instr(lower(sql), 'hf_commands') LIMIT 1";
+    static const char query[] = "SELECT 1 FROM sqlite_schema WHERE name = 'hf_code' OR (type = 'trigger' AND "
+                                "instr(lower(sql), 'hf_commands')) LIMIT 1";
     struct hf_tool_request r = {0};
     bool has;
 
@@ -117,9 +117,10 @@ void hf_import_protect_source(struct hf_tool *tool, const char *copy)
     if (hf_tool_get_sql_options(tool, copy, &options) && !(options & HF_PAGES_COMMANDS) && can_refuse_commands(tool) &&
         hf_tool_change_sql_database(tool, words, 5) == HF_TOOL_OK)
         options |= HF_PAGES_REFUSES_COMMANDS;
-    hf_tool_error("triggers of %s use hf_commands, %s; choose with: holdfast database alter %s --commands run|discard",
+    hf_tool_error("triggers or functions of %s may use hf_commands, %s; choose with: holdfast database alter %s "
+                  "--commands run|discard",
                   copy,
-                  options & HF_PAGES_REFUSES_COMMANDS    ? "so writes that fire them fail"
+                  options & HF_PAGES_REFUSES_COMMANDS    ? "and writes that do so fail"
                   : options & HF_PAGES_DISCARDS_COMMANDS ? "which it discards"
                                                          : "which can change the keys and topics of its source",
                   copy);
@@ -170,6 +171,20 @@ static int create_and_import(struct import *im, struct hf_pages_snapshot *snapsh
     return code;
 }
 
+/* The timers of a named database have its name as their hash tag. */
+static void note_timers(const struct import *im, const struct import_source *s)
+{
+    const char *name = im->tool->tenant ? NULL : import_source_database(im);
+    char *pattern = hf_tool_is_named_database(name) ? hf_asprintf("{%s}:*", name) : hf_strdup("*");
+    uint64_t n = import_count_timers(s, pattern);
+
+    if (n != 0 && im->plan->copy)
+        hf_tool_error("the source also has %" PRIu64 " timers, which a copy of a database does not get", n);
+    else if (n != 0)
+        hf_tool_error("the source also has %" PRIu64 " timers (--timer '%s')", n, pattern);
+    hf_free(pattern);
+}
+
 int import_tables(struct import *im, const struct import_source *s)
 {
     struct hf_store *store = import_find_database(im, s);
@@ -182,6 +197,7 @@ int import_tables(struct import *im, const struct import_source *s)
         hf_tool_error("the source also has %" PRIu64 " named SQL databases (--sql-database)", n_others);
     if (!store)
         return im->exit;
+    note_timers(im, s);
     code = hf_pages_open(pages, W(import_source_database(im)), true, &snapshot);
     if (code != 0)
         return hf_tool_fail(HF_TOOL_FAILED, "cannot read the source: %s", hf_pages_strerror(code));

@@ -1,5 +1,5 @@
-/* state.c: walks over the state of a backup or of a moment: its keys, then its topics and tables, then the rest. See
- * internal.h. */
+/* state.c: walks over the state of a backup or of a moment: its keys, then its topics, tables and timers, then the
+ * rest. See internal.h. */
 #include "import/topic.h"
 
 #include "base/assert.h"
@@ -205,6 +205,6 @@ static bool are_sound(struct import *im, const struct import_source *s)
 bool import_state(struct import *im, const struct import_source *s)
 {
     return import_check_replacements(im, s) && take_keys(im, s) && import_topics(im, s) && import_offsets(im, s) &&
-           import_single_tables(im, s) && are_sound(im, s) && import_catalog(im, s->store) && is_sound(im, s->store) &&
-           import_drop_position(im);
+           import_single_tables(im, s) && import_timers(im, s) && are_sound(im, s) && import_catalog(im, s->store) &&
+           is_sound(im, s->store) && import_drop_position(im);
 }

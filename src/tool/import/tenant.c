@@ -105,7 +105,8 @@ static bool selects_keys(const struct hf_import_selection *s)
 
 static bool needs_state(const struct hf_import_selection *s)
 {
-    return s->has_tables || s->sql_database || s->table_patterns.len != 0 || s->topic_patterns.len != 0;
+    return s->has_tables || s->sql_database || s->table_patterns.len != 0 || s->topic_patterns.len != 0 ||
+           s->timer_patterns.len != 0;
 }
 
 bool hf_import_is_selective(const struct hf_import_selection *s)
@@ -114,14 +115,15 @@ bool hf_import_is_selective(const struct hf_import_selection *s)
 }
 
 /* The plan borrows the patterns. */
-static struct import_plan make_plan(const struct hf_import_tenant *t, const struct hf_buf *all_topics)
+static struct import_plan make_plan(const struct hf_import_tenant *t, const struct hf_buf *everything)
 {
     const struct hf_import_selection *s = &t->selection;
     bool is_whole = !hf_import_is_selective(s);
 
     return (struct import_plan){.existing = IMPORT_REPLACE,
                                 .key_patterns = s->key_patterns,
-                                .topic_patterns = is_whole ? *all_topics : s->topic_patterns,
+                                .topic_patterns = is_whole ? *everything : s->topic_patterns,
+                                .timer_patterns = is_whole ? *everything : s->timer_patterns,
                                 .table_patterns = s->table_patterns,
                                 .database = s->has_database ? s->database : UINT64_MAX,
                                 .topic_prefix = "",
@@ -133,7 +135,7 @@ static struct import_plan make_plan(const struct hf_import_tenant *t, const stru
                                 .is_quiet = t->from.is_quiet,
                                 .allows_loss = t->allows_loss,
                                 .is_staged = true,
-                                .may_lack_topics = is_whole,
+                                .is_whole = is_whole,
                                 .tenant = t->is_root ? NULL
                                           : t->other ? t->other
                                                      : t->name};
@@ -244,7 +246,7 @@ static bool check_named_databases(const struct import *im, const struct import_s
     for (uint32_t i = 0; i < s->n_shards; i++)
         n += hf_pages_totals(hf_store_pages(s->shards[i].store)).n_named;
     return n == 0 || im->source_database || hf_store_entered(s->store) != 0 ||
-           hf_tool_fail(im->plan->allows_loss || !im->plan->may_lack_topics,
+           hf_tool_fail(im->plan->allows_loss || !im->plan->is_whole,
                         "the named SQL databases of the source are left out; --sql-database selects one, "
                         "and " IMPORT_ALLOW_LOSS);
 }
@@ -276,6 +278,7 @@ static void take_counts(struct hf_import_tenant *t, const struct import *im)
     t->n_records = im->counts[IMPORT_RECORDS];
     t->n_offsets = im->counts[IMPORT_OFFSETS];
     t->n_rows = im->counts[IMPORT_ROWS];
+    t->n_timers = im->counts[IMPORT_TIMERS];
     t->sql_bytes = im->sql_bytes;
 }
 
@@ -299,12 +302,12 @@ int hf_import_tenant(struct hf_tool *tool, struct hf_import_tenant *t)
     struct import im = {
         .tool = tool, .plan = &r.plan, .refused = UINT64_MAX, .source_database = t->selection.sql_database};
     struct import_source source = {0};
-    struct hf_buf all_topics = {0};
+    struct hf_buf everything = {0};
     int code;
 
     hf_commands_init();
-    hf_buf_put_slice(&all_topics, W("*"));
-    r.plan = make_plan(t, &all_topics);
+    hf_buf_put_slice(&everything, W("*"));
+    r.plan = make_plan(t, &everything);
     r.replay.is_quiet = r.plan.is_quiet;
     r.replay.needs_records = r.plan.topic_patterns.len != 0;
     code = open_data(&im, t, &r, &source);
@@ -323,6 +326,6 @@ int hf_import_tenant(struct hf_tool *tool, struct hf_import_tenant *t)
     import_close_operand(&r.operand);
     hf_tool_request_free(&im.request);
     hf_buf_free(&im.keys);
-    hf_buf_free(&all_topics);
+    hf_buf_free(&everything);
     return code;
 }

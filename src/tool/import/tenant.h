@@ -11,7 +11,7 @@ struct hf_tenant_limits;
 
 /* All zeros select everything. */
 struct hf_import_selection {
-    struct hf_buf key_patterns, topic_patterns, table_patterns; /* each as by hf_buf_put_slice */
+    struct hf_buf key_patterns, topic_patterns, table_patterns, timer_patterns; /* each as by hf_buf_put_slice */
     uint64_t database;
     const char *sql_database;
     bool has_database, has_keys, has_functions, has_tables;
@@ -40,10 +40,12 @@ struct hf_import_tenant {
     char events[16];     /* notify-keyspace-events of that tenant, or of an export */
 
     /* Results. */
-    uint64_t n_keys, n_libraries, n_topics, n_records, n_offsets, n_rows, sql_bytes;
+    uint64_t n_keys, n_libraries, n_topics, n_records, n_offsets, n_rows, n_timers, sql_bytes;
 };
 
 /* Returns the exit code, and has printed any error. */
 int hf_import_tenant(struct hf_tool *tool, struct hf_import_tenant *t);
+/* Tells the operator how to resume n imported timers, if there are any. `tenant` is NULL for the root. */
+void hf_import_report_held(uint64_t n, const char *tenant);
 
 #endif

@@ -558,7 +558,7 @@ bool import_topics(struct import *im, const struct import_source *s)
     redisReply *names;
     struct hf_buf *offsets;
     struct copy c = {.im = im, .source = s};
-    bool was_interrupted = im->is_resumed, has_match = at->cursor != 0 || im->plan->may_lack_topics;
+    bool was_interrupted = im->is_resumed, has_match = at->cursor != 0 || im->plan->is_whole;
 
     if (im->plan->topic_patterns.len == 0)
         return true;

@@ -180,10 +180,10 @@ static void print_result(const struct replacement *r)
     if (t->n_rows != 0)
         snprintf(size, sizeof size, "%" PRIu64 " row%s", t->n_rows, plural(t->n_rows));
     if (r->c->tool->style == HF_TOOL_JSON)
-        json =
-            HF_JSON_OBJECT(JSON("name", t->name), JSON("keys", t->n_keys), JSON("function_libraries", t->n_libraries),
-                           JSON("sql_bytes", t->sql_bytes), JSON("rows", t->n_rows), JSON("topics", t->n_topics),
-                           JSON("records", t->n_records), JSON("group_offsets", t->n_offsets));
+        json = HF_JSON_OBJECT(JSON("name", t->name), JSON("keys", t->n_keys),
+                              JSON("function_libraries", t->n_libraries), JSON("sql_bytes", t->sql_bytes),
+                              JSON("rows", t->n_rows), JSON("topics", t->n_topics), JSON("records", t->n_records),
+                              JSON("group_offsets", t->n_offsets), JSON("timers", t->n_timers));
     else
         printf("%s the tenant %s: %" PRIu64 " key%s, %s of tables, %" PRIu64 " record%s in %" PRIu64 " topic%s.\n",
                r->verb, t->name, t->n_keys, plural(t->n_keys), size, t->n_records, plural(t->n_records), t->n_topics,
@@ -192,6 +192,7 @@ static void print_result(const struct replacement *r)
         tenant_report_login(r->c, json);
     if (json)
         hf_json_print(json);
+    hf_import_report_held(t->n_timers, t->name);
 }
 
 static int replace(struct replacement *r)
@@ -255,11 +256,12 @@ static int look_up(struct replacement *r)
 static bool is_confirmed(const struct replacement *r)
 {
     return r->c->is_confirmed ||
-           hf_tool_confirm(r->before.realm != 0
-                               ? "All keys, tables and topics of the tenant will be replaced, including what it writes "
-                                 "meanwhile. Type its name:"
-                               : "The tenant does not exist, and will be created with a new password. Type its name:",
-                           r->c->name);
+           hf_tool_confirm(
+               r->before.realm != 0
+                   ? "All keys, tables, topics and timers of the tenant will be replaced, including what it writes "
+                     "meanwhile. Type its name:"
+                   : "The tenant does not exist, and will be created with a new password. Type its name:",
+               r->c->name);
 }
 
 int tenant_import(struct tenant_call *c)

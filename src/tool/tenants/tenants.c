@@ -51,6 +51,7 @@ static void print_help(void)
            "      --match PATTERN         the keys that match; may be repeated\n"
            "      --functions             function libraries, and the scripts of SCRIPT LOAD\n"
            "      --topic PATTERN         topics, with their records and the offsets of groups; may be repeated\n"
+           "      --timer PATTERN         timers, which are held until `holdfast timer resume`; may be repeated\n"
            "      --tables                the SQL database `default`\n"
            "      --sql-database NAME     this SQL database, which becomes that of the tenant\n"
            "      --table PATTERN         only these tables; may be repeated\n\n");
@@ -239,6 +240,7 @@ int hf_tool_tenant(struct hf_tool *tool, int argc, char **argv)
         {"--keys", .flag = &s->has_keys},
         {"--database", .number = &s->database, .high = HF_DATABASES_MAX - 1, .flag = &s->has_database},
         {"--match", .needs = "a pattern", .take = hf_import_take_pattern, .data = &s->key_patterns},
+        {"--timer", .needs = "a pattern", .take = hf_import_take_pattern, .data = &s->timer_patterns},
         {"--functions", .flag = &s->has_functions},
         {"--topic", .needs = "a pattern", .take = hf_import_take_pattern, .data = &s->topic_patterns},
         {"--tables", .flag = &s->has_tables},
@@ -255,5 +257,6 @@ int hf_tool_tenant(struct hf_tool *tool, int argc, char **argv)
     hf_buf_free(&s->key_patterns);
     hf_buf_free(&s->topic_patterns);
     hf_buf_free(&s->table_patterns);
+    hf_buf_free(&s->timer_patterns);
     return code;
 }

@@ -5,6 +5,7 @@
 #include "acl/tenant_record.h"
 #include "base/crashpoint.h"
 #include "base/event_letters.h"
+#include "export/tenant.h"
 
 /* Replaces the user with one that has these rules, and no password other than the given one. */
 static int set_user(struct hf_tool *tool, struct hf_slice name, struct hf_slice rules, const char *password)
@@ -71,9 +72,7 @@ int tenant_restore_other_users(const struct tenant_call *c)
 void tenant_find_rules(const struct tenant_call *c, struct hf_buf *out)
 {
     struct hf_reader in = hf_reader(hf_buf_slice(&c->import.users));
-    char unrestricted[HF_TENANT_NAME_MAX + 40];
 
-    snprintf(unrestricted, sizeof unrestricted, "on * tenant=%s ~\\* &\\* +@all", c->name);
     while (hf_reader_left(&in) != 0) {
         struct hf_slice name = hf_read_slice(&in), rules = hf_read_slice(&in);
 
@@ -81,7 +80,7 @@ void tenant_find_rules(const struct tenant_call *c, struct hf_buf *out)
             continue;
         if (!hf_has_prefix_str(rules, "on "))
             hf_tool_error("warning: the user %s was off, and stays so", c->name);
-        if (!hf_glob_match(W(unrestricted), rules, false))
+        if (!hf_export_is_owner(c->name, rules))
             hf_buf_put(out, rules.ptr, rules.len);
         return;
     }

@@ -666,6 +666,23 @@ static void print_sql(const struct survey *s)
                info_number(s, "sql_index_faults"));
 }
 
+/* Only the leader counts them. */
+static void print_timers(const struct survey *s)
+{
+    uint64_t n_pending = info_number(s, "timers_pending"), n_failing = info_number(s, "timers_failing");
+    uint64_t n_held = info_number(s, "timers_held");
+    const char *held_scope = info_number(s, "timers_held_in_tenants") != 0 ? " --all" : "";
+
+    if (n_pending != 0)
+        printf("timers: %" PRIu64 " pending\n", n_pending);
+    if (n_held != 0)
+        printf("warning: held timers: %" PRIu64 "; they do not fire until you run holdfast timer resume%s\n", n_held,
+               held_scope);
+    if (n_failing != 0)
+        printf("warning: failing timers: %" PRIu64 "; holdfast timer list --state failing%s shows their errors\n",
+               n_failing, info_number(s, "timers_failing_in_tenants") != 0 ? " --all" : "");
+}
+
 static void print_tenants(const struct survey *s)
 {
     uint64_t n = info_number(s, "tenants"), n_here = info_number(s, "tenants_in_shard");
@@ -832,6 +849,7 @@ static void print_table(const struct survey *s)
         report_site(s, NULL);
     print_sql(s);
     print_tenants(s);
+    print_timers(s);
     hf_space_print_summary(space_of(s));
     hf_lost_triggers_print(space_of(s));
     hf_follow_print_summary(s->info);
@@ -936,6 +954,9 @@ static json_t *add_json(json_t *json, const struct survey *s)
                 JSON("leader_zones", zones.preferred), JSON("leader_zones_note", zones.note), JSON("nodes", nodes),
                 JSON("sql", sql), JSON("following", hf_follow_json(s->info)),
                 JSON("space", hf_space_json(space_of(s))));
+    HF_JSON_ADD(json, JSON("timers", HF_JSON_OBJECT(JSON("pending", info_number(s, "timers_pending")),
+                                                    JSON("failing", info_number(s, "timers_failing")),
+                                                    JSON("held", info_number(s, "timers_held")))));
     hf_lost_triggers_add_json(json, space_of(s));
     return HF_JSON_ADD(json, JSON_IF(info_number(s, "tenants") != 0, "tenants", tenants_json(s)),
                        JSON("tier_keys", hf_tier_status_json(tier_keys_of(s))),

@@ -104,6 +104,7 @@ int hf_tool_status(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_top(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_database(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_tenant(struct hf_tool *tool, int argc, char **argv);
+int hf_tool_timer(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_topic(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_produce(struct hf_tool *tool, int argc, char **argv);
 int hf_tool_consume(struct hf_tool *tool, int argc, char **argv);
