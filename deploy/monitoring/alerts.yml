@@ -317,6 +317,20 @@ groups:
         annotations:
           summary: More than 1 % of the requests fail
           description: The dashboard shows the errors by their first word; docs/use/errors.md explains them.
+      - alert: HoldfastTimersFailing
+        expr: sum by (cluster, owner) (holdfast_timers{state="failing"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The commands of {{ $value }} timers of the {{ $labels.owner }} fail
+          description: They are retried at least once an hour. `holdfast timer list --state failing` shows the errors.
+      - alert: HoldfastTimersHeld
+        expr: sum by (cluster, owner) (holdfast_timers{state="held"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A restore or an import has held {{ $value }} timers of the {{ $labels.owner }}
+          description: They do not fire until `holdfast timer resume` releases them.
       - alert: HoldfastConnectionsRefused
         expr: increase(holdfast_net_connections_rejected_total[5m]) > 0
         labels: {severity: warning}

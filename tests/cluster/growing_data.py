@@ -209,6 +209,11 @@ def fill_leases(t, shape):
     t.ids.update({"<lease>": lease, "<token>": token})
 
 
+def fill_timers(t, shape):
+    t.run(("HF.TIMER", "SET", name, "IN", HOUR, "SET", "k", shape.value(0))
+          for name in (*(f"k{member}" for member in shape.members()), shape.name("k")))
+
+
 def fill_sessions(t, shape):
     """The first session has many results."""
     session, *_ = t.run([("HF.SESSION", "OPEN", HOUR)] * (shape.elements // 4))
@@ -306,4 +311,4 @@ BROKER_KINDS = ("partitions", "topics", "groups", "members", "producers", "recor
 KINDS = {**{name: functools.partial(fill_type, commands_of) for name, commands_of in TYPES.items()},
          **{name: functools.partial(fill_broker, name) for name in BROKER_KINDS},
          "keys": fill_keys, "leases": fill_leases, "sessions": fill_sessions, "scripts": fill_scripts,
-         "subscribers": fill_subscribers, "watchers": fill_watchers, "tables": fill_tables}
+         "subscribers": fill_subscribers, "watchers": fill_watchers, "tables": fill_tables, "timers": fill_timers}

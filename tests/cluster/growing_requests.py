@@ -145,7 +145,7 @@ KINDS = {
     "info": ("watchers", "topics"), "transactions": ("keys",), "holdfast": ("keys",),
     "cluster": ("keys",), "hf.lease": ("leases",), "hf.lock": ("leases",), "hf.unlock": ("leases",),
     "hf.fenced": ("leases",), "hf.session": ("sessions",), "hf.once": ("sessions",), "hf.getv": ("string",),
-    "hf.cas": ("string",), "hf.watch": ("watchers",), "mset": ("string", "watchers"),
+    "hf.cas": ("string",), "hf.timer": ("timers",), "hf.watch": ("watchers",), "mset": ("string", "watchers"),
     **dict.fromkeys(("memory", "object", "dump", "restore", "copy", "rename", "move"), COLLECTIONS),
     "del": (*COLLECTIONS, "leases", "watchers"),
     **dict.fromkeys(("sql.exec", "sql.query", "sql.pages"), ("tables",)),
@@ -277,6 +277,7 @@ hf.watch: <key> PREFIX FROM 1
 hf.once: <session> 1 MSET [ <key> 1 ]
 hf.once: <session> 2000 ACK 2000 SET <key> 1
 hf.fenced: <lock> <token> MSET [ <key> 1 ]
+hf.timer|set: <key> IN 500000 MSET [ <key> 1 ]
 hf.topic|replace: <topic> APPLY ""
 hf.topic|restore: < HF.TOPIC CREATE new ; HF.TOPIC RESTORE new 0 0 <batch>
 wait: 0 1

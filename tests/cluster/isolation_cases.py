@@ -31,11 +31,13 @@ DATA = {
     "lib": f'FUNCTION LOAD REPLACE "{LIBRARY}"',
     "topic": "HF.TOPIC CREATE topic PARTITIONS 1 ; HF.PRODUCE topic VALUE {mark}",
     "group": "HF.PRODUCE topic VALUE {mark} ; HF.GROUP COMMIT group topic 0 1",
+    "timer": "HF.TIMER SET timer AT 4000000000000 SET string {mark}",
     "rows": "SQL.EXEC \"CREATE TABLE rows AS SELECT '{mark}' AS v\"",
 }
 # What FLUSHALL leaves.
 REMOVAL = {SHA: "SCRIPT FLUSH", "lib": "FUNCTION FLUSH", "topic": "HF.TOPIC DELETE topic ; HF.TOPIC DELETE fresh",
-           "group": "HF.GROUP DELETE group ; HF.TOPIC DELETE topic", "rows": "SQL.EXEC 'DROP TABLE IF EXISTS rows'"}
+           "group": "HF.GROUP DELETE group ; HF.TOPIC DELETE topic", "rows": "SQL.EXEC 'DROP TABLE IF EXISTS rows'",
+           "timer": "HF.TIMER CANCEL timer"}
 
 # "commands: arguments". After "#" come further names of DATA, and after "<" a command that must precede.
 # Other clients are blocked on `queue`, `events` and `waited`, and are subscribed to `channel`.
@@ -207,6 +209,10 @@ hf.lock: fresh LEASE {{lease}}
 hf.unlock: lock {{token}}
 hf.fenced: lock {{token}} GETDEL string
 
+hf.timer|set: timer AT 4000000000000 DEL string
+hf.timer|get hf.timer|cancel hf.timer|resume: timer
+hf.timer|list: 0 # timer
+
 hf.topic|create: fresh # topic
 hf.topic|list hf.group|list: # group
 hf.topic|describe hf.topic|offsets hf.topic|delete: topic
@@ -249,7 +255,7 @@ sql.pages|commit: {{database}} {{version}} 2 0 '' '' {{session}} 1 0 # rows
 ALWAYS_FAIL = {"script|kill": "NOTBUSY", "function|kill": "NOTBUSY", "object|freq": "ERR An LFU"}
 # These have HF_CMD_TENANT only for administrators, after HF.TENANT USE.
 AFTER_USE = {"sql.database|alter", "sql.database|dismiss", "sql.database|list", "sql.import|pages", "sql.import|finish",
-             "sql.export", "hf.tenant|complete"}
+             "sql.export", "hf.tenant|complete", "hf.timer|restore"}
 # The numbers in these replies depend on the clock, the connection or the cluster.
 VARYING = {"time", "hello", "client|id", "client|info", "wait", "waitaof", "hf.token", "hf.wait", "info",
            "object|idletime", "xinfo|consumers", "hf.watch", "acl|genpass", "sql.run", "sql.pages|nodes",

@@ -8,8 +8,8 @@ import time
 import restores
 import tenants
 from harness import Cluster, at, run_tests, shared, wait_for
-from replies import as_map, error_of, execute_in, in_multi, new_user, outcome, rows, txn_branch, write_all
-from shards import Sharded
+from replies import as_map, error_of, execute_in, in_multi, new_user, outcome, pipeline, rows, txn_branch, write_all
+from shards import Machines, Sharded
 from tool_runs import succeed
 
 HOUR = 3600000
@@ -81,6 +81,7 @@ def test_kinds_of_commands():
         conn.call("HF.TIMER", "SET", "script", "AT", 1, "EVAL", "redis.call('INCR', KEYS[1])", 1, "by script")
         conn.call("HF.TIMER", "SET", "record", "IN", 0, "HF.PRODUCE", "fired", "VALUE", "v")
         conn.call("HF.TIMER", "SET", "sql", "IN", 0, "SQL.EXEC", "TYPES", "i", "INSERT INTO fired VALUES (?)", 7)
+        conn.call("HF.TIMER", "SET", "no change", "IN", 0, "SQL.EXEC", "SELECT 1")
         wait_gone(conn)
         assert time.monotonic() - start >= 0.199
         assert conn.call("MGET", "n", "by script") == [b"1", b"1"] and c.leader().call("DBSIZE") == 0
@@ -100,6 +101,24 @@ def test_many_at_once():
         wait_for("all firings", lambda: c.leader().counter("timer_firings_total") == fired + 4500)
         assert conn.call("GET", "n") == b"3000" and rows(conn, "SELECT count(*) FROM once") == [[1500]]
         assert not names(conn)
+
+
+def test_cancelling_races_with_firing():
+    """Exactly one of the two takes effect, and the other is no failure."""
+    with cluster() as (c, conn):
+        leader, n = c.leader(), 1000
+        conn.call("SQL.EXEC", "CREATE TABLE raced(n)")
+        failures, cancelled = leader.counter("timer_failures_total"), set()
+        conn.call("EVAL", "for i = 1, ARGV[1] do redis.call('HF.TIMER', 'SET', i, 'IN', 0, 'SQL.EXEC', 'TYPES', 'i', "
+                          "'INSERT INTO raced VALUES (?)', i) end", 0, n)
+        for first in range(1, 21):
+            some = range(first, n + 1, 20)
+            replies = pipeline(conn, *(("HF.TIMER", "CANCEL", i) for i in some))
+            cancelled |= {i for i, reply in zip(some, replies) if reply == 1}
+        assert sorted([*cancelled, *(i for i, in rows(conn, "SELECT n FROM raced"))]) == list(range(1, n + 1))
+        pass_marker(conn)
+        assert len(cancelled) + rows(conn, "SELECT count(*) FROM raced")[0][0] == n
+        assert leader.counter("timer_failures_total") == failures
 
 
 def test_transactions():
@@ -236,8 +255,8 @@ def test_outage_and_history():
         assert abs(get(node, "hourly")["due"] - (first + 11 * HOUR)) < 1000
         assert not c.stop_cleanly()
         log = succeed("log", node.dir)
-        for text in (f"HF.TIMER SET hourly AT {first} EVERY {HOUR} INCR hours", "[HF.TIMER hourly] INCR hours",
-                     "HF.TIMER CANCEL failing", "_TIMER-FAILED failing", "not an integer"):
+        for text in (f"HF.TIMER SET hourly AT {first} EVERY {HOUR} INCR hours", "default db0 INCR hours  # via HF.TIMER hourly",
+                     "HF.TIMER CANCEL failing", '_TIMER-FAILED failing "ERR value is not an integer'):
             assert text in log, (text, log)
 
 
@@ -381,7 +400,6 @@ def test_split():
     with Sharded(shards=1, voters=1, room=1) as c:
         node = c.nodes[0]
         tags = [f"{{{i}}}" for i in range(40)]
-        node.call("HF.TOPIC", "CREATE", "ticks", "PARTITIONS", 1)
         node.call("HF.TOPIC", "CREATE", "tagged", "SET", "placement.tag", "a")
         node.call("HF.TIMER", "SET", "{a}:topic", "IN", 0, "EVERY", 20, "HF.PRODUCE", "tagged", "VALUE", "v")
         node.call("HF.TIMER", "RESTORE", "{a}:crossing", "default", 0, "IN", 0, "INCR", "{b}")
@@ -390,6 +408,13 @@ def test_split():
         start = int(time.time() * 1000)
         write_all(node, (("HF.TIMER", "SET", f"{tag}:{i}", "AT", start + 30 * i, "RPUSH", tag, i)
                          for i in range(100) for tag in tags))
+        node.call("HF.TIMER", "RESTORE", "{old}", "default", 0, "IN", 0, "INCR", "{b}")
+        node.call("HF.TIMER", "RESUME", "{old}")
+        node.call("HF.TIMER", "SET", "{new}", "IN", HOUR, "INCR", "{b}")
+        node.call("HF.TIMER", "CANCEL", "{new}")
+        wait_gone(node, "{old}")
+        found = str(node.call("HF.SHARD", "CHECK"))
+        assert "{old}" in found and "{new}" in found and "{a}" not in found, found
         c.split()
         wait_for("the firings", lambda: len(names(node)) == len(tags) + 2)
         for tag in tags:
@@ -409,6 +434,18 @@ def test_split():
         node.call("HF.TIMER", "RESUME", "{a}:crossing")
         assert wait_failure(node, "{a}:crossing")["error"].startswith("CROSSSLOT")
         wait_gone(node, "{a}:record", "{default}")
+
+
+def test_restore_of_shards_holds():
+    with Machines(1, shards=2) as c:
+        tags = [f"{{{c.key_in(shard)}}}" for shard in (0, 1)]
+        for tag in tags:
+            c.call("HF.TIMER", "SET", tag, "IN", 0, "EVERY", 10, "INCR", tag)
+        restores.backup_of_shards(c)()
+        before = [c.call("GET", tag) for tag in tags]
+        for tag in tags:
+            pass_marker(c, f"{tag}:marker")
+        assert names(c, "STATE", "held") == sorted(tags) and [c.call("GET", tag) for tag in tags] == before
 
 
 if __name__ == "__main__":

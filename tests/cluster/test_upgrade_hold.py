@@ -250,6 +250,10 @@ def test_status_shows_the_hold_and_finalize_ends_it():
         change_release(c, [third], HOLDFASTD)
         assert "3 of 3 nodes support" in report()
         assert fields(third) == [LAST_LEVEL, LAST_LEVEL, NEW_LEVEL, 1, LAST_LEVEL, 1]
+        timer = ("HF.TIMER", "SET", "t", "IN", "0", "DEL", "k")
+        for words in (timer, ("EVAL", "return redis.call(unpack(ARGV))", 0, *timer),
+                      ("SQL.EXEC", "INSERT INTO hf_commands VALUES (?)", json.dumps(timer))):
+            assert "feature level" in outcome(first, *words), words
 
         assert third.stop() == 0
         wait_for("the leader to miss the node", lambda: not c.leader().members()["c"]["connected"])

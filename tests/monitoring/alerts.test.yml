@@ -589,3 +589,28 @@ tests:
             exp_annotations:
               summary: Tenant acme is at or near its size limit
               description: Its writes are refused at the limit. Delete its data, or run holdfast tenant limit.
+
+  - name: timers fail in two shards and briefly in tenants, whose other timers are held
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_timers{cluster="main", instance="a", owner="root", state="pending"}', values: 9x20}
+      - {series: 'holdfast_timers{cluster="main", instance="a", owner="root", state="failing"}', values: 2x20}
+      - {series: 'holdfast_timers{cluster="main", instance="b", owner="root", state="failing"}', values: 1x20}
+      - {series: 'holdfast_timers{cluster="main", instance="a", owner="tenants", state="failing"}', values: 0x17 1x2}
+      - {series: 'holdfast_timers{cluster="main", instance="a", owner="root", state="held"}', values: 5x10 0x9}
+      - {series: 'holdfast_timers{cluster="main", instance="a", owner="tenants", state="held"}', values: 4x20}
+    alert_rule_test:
+      - alertname: HoldfastTimersFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, owner: root}
+            exp_annotations:
+              summary: The commands of 3 timers of the root fail
+              description: They are retried at least once an hour. `holdfast timer list --state failing` shows the errors.
+      - alertname: HoldfastTimersHeld
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, owner: tenants}
+            exp_annotations:
+              summary: A restore or an import has held 4 timers of the tenants
+              description: They do not fire until `holdfast timer resume` releases them.

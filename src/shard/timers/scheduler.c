@@ -10,6 +10,7 @@
 
 #include "acl/tenants.h"
 #include "base/assert.h"
+#include "base/examples.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "broker/agenda.h"
@@ -88,6 +89,7 @@ struct hf_scheduler {
     struct hf_list ended; /* of struct firing */
     struct hf_lane *failures;
     struct hf_timer_metrics metrics;
+    struct hf_examples *examples;
 };
 
 /* Equal hashes merely delay a firing, or share a line. */
@@ -171,6 +173,20 @@ static void place(struct hf_store *store, struct firing *f, const struct hf_args
         hf_reply_error(&f->error, "CROSSSLOT the command does not use the slot of the timer's name");
 }
 
+/* With one shard: records such a timer for the check before the first split, however long ago it was set. */
+static void note_crossing(struct hf_store *store, const struct firing *f, const struct hf_args *words)
+{
+    struct hf_definitions definitions = hf_stored_definitions(store);
+    struct hf_choice choice = {HF_SLOT_NONE, 1};
+    unsigned kind = 0;
+
+    for (unsigned u = 0; u < HF_UNTAGGED_CHOICES; u++)
+        if (hf_command_place(f->scheduler->fire, words, &definitions, choice, (enum hf_untagged)u).slot < 0)
+            kind |= 1u << u;
+    if (kind != 0)
+        hf_examples_note(f->scheduler->examples, "timer", kind, f->timer.user, f->timer.name);
+}
+
 static void wait_for_room(struct line *line, uint32_t queue)
 {
     if (line->waiting == NULL)
@@ -200,6 +216,8 @@ static bool take(struct hf_visit *v, struct hf_slice name)
     if (is_taken) {
         if (hf_stored_is_sharded(v->store))
             place(v->store, f, &words);
+        else if (v->subject.realm == 0)
+            note_crossing(v->store, f, &words);
         f->line->weight += weight_of(f);
         hf_list_append(&f->line->unsent, &f->in_list);
         hf_table_add(&s->firings, &f->link, hash_of(s->seed, v->subject.realm, name));
@@ -598,6 +616,7 @@ struct hf_scheduler *hf_scheduler_open(struct hf_broker *broker, struct hf_right
     s->fire = hf_command_internal(hf_slice_str(HF_COMMAND_TIMER_FIRE));
     s->seed = parts->env->boot_ns(parts->env);
     s->metrics = hf_timer_metrics(parts->stats);
+    s->examples = hf_stats_examples(parts->stats);
     hf_broker_add_duty(broker, &s->duty);
     return s;
 }

@@ -1012,7 +1012,7 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_TIMER_CANCEL] = ROW("$ k"),
     [HF_OP_TIMER_RESUME] = ROW("$ k @0&SKIP", 1),
     [HF_OP_TIMER_TAKE] = ROW("$ ku", .flags = INTERNAL),
-    [HF_OP_TIMER_FAILED] = ROW("$ kub", .flags = HF_RENDER_BY_NODE),
+    [HF_OP_TIMER_FAILED] = ROW("$ k _u b", .flags = HF_RENDER_BY_NODE),
     [HF_OP_DELIFEQ] = ROW("$ kb"),
     [HF_OP_HSET] = ROW("$ k *bb"),
     [HF_OP_HMSET] = ROW("$ k *bb"),

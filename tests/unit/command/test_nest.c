@@ -138,6 +138,8 @@ START_TEST(test_reads_that_may_stand_inside_are_those_of_the_level)
         "hf.group|offsets",
         "hf.group|list",
         "hf.group|describe",
+        "hf.timer|get",
+        "hf.timer|list",
     };
     const size_t n_names = sizeof(names) / sizeof(names[0]);
     size_t n = 0;

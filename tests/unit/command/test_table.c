@@ -601,7 +601,7 @@ START_TEST(test_only_the_clusters_own_work_is_exempt_from_the_budget)
         "_point-pause _point-resume _point-hold _point-release _shard-assign _shard-unassign _shard-split "
         "_shard-finish _shard-cancel _shard-report _shard-prefer _shard-pin _shard-stage _shard-lock _shard-unlock "
         "_shard-drop _shard-recover _shard-spare _shard-recruit _shard-untagged _sessions-used _fork _script-cache "
-        "_realms-delete _tenant-events _realm-restored ";
+        "_realms-delete _tenant-events _realm-restored _timer-take _timer-failed ";
     static const char carriers[] = " _in _wait hf.once hf.follow|apply "; /* see the next test */
 
     for (unsigned op = 1; op < HF_OP_LIMIT; op++) {

@@ -244,6 +244,8 @@ static const char *const examples[][2] = {
     {"_restored 1", "!_RESTORED 1"},
     {"_other-history 1 2 3 1", "!_OTHER-HISTORY 1 2 3 1"},
     {"_restored-gap 9", "!_RESTORED-GAP 9"},
+    {"_timer-fire t 7 incr n", "![HF.TIMER t] HF.ATOMIC; ![HF.TIMER t] _TIMER-TAKE t 7; [HF.TIMER t] INCR n"},
+    {"_timer-failed t 7 why", "_TIMER-FAILED t why"},
     {"_realm-restored", "!_REALM-RESTORED"},
 
     /* Shards. */
