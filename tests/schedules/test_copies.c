@@ -335,6 +335,25 @@ static bool has_pin(struct sim *s, void *data)
     return story_member(story_leader_now(s))->pin_index != 0;
 }
 
+/* An erasure begins a new segment, as the end of a burst may, and only this empty one is within its limit. */
+START_TEST(test_r17_the_journal_is_released_in_an_idle_cluster)
+{
+    struct sim *s = cluster_with_a_laggard(1702, 8u << 10);
+    const struct hf_consensus *l = story_member(story_leader_now(s));
+
+    story_heal_links(s);
+    story_wait(s, has_pin, NULL, 10000, "pin");
+    write_much(s, 65, 5);
+    hf_journal_erase(l->journal);
+    story_until(s, 100, hf_journal_first_within(l->journal, s->journal_max) == hf_journal_next_index(l->journal));
+    ck_assert_uint_eq(s->installs, 0);
+    story_until(s, 100, s->installs == 1);
+    story_run(s, 3000);
+    ck_assert_uint_eq(l->pin_index, 0);
+    story_end(s);
+}
+END_TEST
+
 /* The copy hardly gets on, and the journal that is kept for it has grown to its limit. Then clients are slowed, to a
  * MiB a second: else the copy would be too old when it arrives, and so would the next. */
 START_TEST(test_r17_writes_slow_down_behind_a_copy)
@@ -585,6 +604,7 @@ TCase *copy_cases(void)
     tcase_add_test(tc, test_s13_a_copy_with_scores_in_a_wrong_order_is_not_installed);
     tcase_add_test(tc, test_s16_a_copy_is_made_beside_a_writer_at_work);
     tcase_add_test(tc, test_r17_one_copy_is_enough_under_load);
+    tcase_add_test(tc, test_r17_the_journal_is_released_in_an_idle_cluster);
     tcase_add_loop_test(tc, test_r17_writes_slow_down_behind_a_copy, 0, 2);
     tcase_add_test(tc, test_r24_a_copy_knows_what_was_answered);
     return tc;

@@ -62,11 +62,13 @@ void hf_consensus_note_behind(struct hf_consensus *c, struct hf_other *o)
 }
 
 /* Whether the member can continue without a copy, even after the pin is removed (R17). The first condition is the
- * core's own rule: the journal may contain a few more entries than the core knows. */
+ * core's own rule: the journal may contain a few more entries than the core knows. The last entry always suffices,
+ * because an idle journal may have only an empty segment within its limit. */
 static bool has_caught_up(const struct hf_consensus *c, uint64_t match)
 {
     return (match > c->raft.trail.offset || match == c->raft.trail.snapshot.index) &&
-           match >= hf_journal_first_within(c->journal, c->config.journal_max_bytes);
+           (match >= hf_journal_first_within(c->journal, c->config.journal_max_bytes) ||
+            match + 1 == hf_journal_next_index(c->journal));
 }
 
 /* Cancels the copies for members that have caught up, are away or were removed, and all copies if this node is no
