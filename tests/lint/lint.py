@@ -207,7 +207,7 @@ PUBLIC = {
 
     "local": "client pubsub route",
     "client": "certificates drain lone rates",
-    "pipeline": "ddl probe_format schema_events summary",
+    "pipeline": "call ddl probe_format schema_events summary",
     "redis": "net session",
     "http": "admin",
     "ui": "guard",

@@ -5,6 +5,8 @@
 
 #include <stdint.h>
 
+#define HF_SCRIPT_STEPS_DEFAULT 500000000u
+
 struct hf_sql_limits {
     uint64_t statement_ms;      /* sql-statement-timeout */
     uint64_t transaction_ms;    /* sql-transaction-timeout: from BEGIN to the end of an open transaction */
@@ -20,6 +22,8 @@ struct hf_sql_limits {
     uint64_t low_disk_bytes;    /* min-free-disk */
     uint64_t keys_disk_bytes;   /* disk-reserve-for-keys */
     uint64_t readers;           /* sql-readers: threads that run queries */
+    uint64_t script_steps;      /* script-steps; 0 = its default */
+    uint64_t tenant_steps;      /* apply-steps, as it is in effect for tenants; 0 = none */
     bool defers;                /* sql-begin deferred */
 };
 
@@ -31,6 +35,15 @@ static inline uint64_t hf_sql_changes_max(const struct hf_sql_limits *limits)
     uint64_t bytes = limits->apply_bytes != 0 ? limits->apply_bytes / 3 : UINT64_MAX;
 
     return bytes > HF_SQL_CHANGES_BYTES_MIN ? bytes : HF_SQL_CHANGES_BYTES_MIN;
+}
+
+/* A function has the steps of a tenant's script, also in the root, because it holds the writer of its database. */
+static inline uint64_t hf_sql_call_steps(const struct hf_sql_limits *limits, uint64_t max_steps)
+{
+    uint64_t script = limits->script_steps != 0 ? limits->script_steps : HF_SCRIPT_STEPS_DEFAULT;
+    uint64_t tenant = max_steps != 0 ? max_steps : limits->tenant_steps;
+
+    return tenant != 0 && tenant < script ? tenant : script;
 }
 
 /* The defaults of the settings, for programs that have no configuration. */

@@ -5,7 +5,14 @@
 
 #include <stdint.h>
 
-enum hf_sql_access { HF_SQL_ACCESS_READ, HF_SQL_ACCESS_WRITE, HF_SQL_ACCESS_SCHEMA };
+enum hf_sql_access {
+    HF_SQL_ACCESS_READ,
+    HF_SQL_ACCESS_WRITE,
+    HF_SQL_ACCESS_SCHEMA,
+    HF_SQL_ACCESS_READING_CALL, /* for these two, the name is that of a function */
+    HF_SQL_ACCESS_WRITING_CALL,
+    HF_SQL_ACCESS_ALL, /* the first three for every table; the name is empty */
+};
 
 /* Immutable. Zeroed rights allow everything. */
 struct hf_sql_rights {
@@ -15,6 +22,7 @@ struct hf_sql_rights {
     /* Reports whether another user may change the schema of `name`, but not that of `table`. May be NULL. */
     bool (*is_claimed)(const struct hf_sql_rights *rights, const char *name, const char *table);
     void *others;
+    uint64_t max_steps; /* of the user's tenant; 0 = the default */
 };
 
 #endif

@@ -2,9 +2,17 @@
 #include "pipeline/summary.h"
 
 #include "base/mem.h"
+#include "base/util.h"
 #include "pipeline/ddl.h"
+#include "pipeline/pipeline.h"
+
+#include <stdio.h>
+#include <stdlib.h>
 
 #define SHAPE_SLOTS ((size_t)2 * HF_SUMMARY_ITEMS_MAX)
+/* With the other parts and the last value, these stay within HF_SUMMARY_CALL_BYTES_MAX. */
+#define CALL_VALUES_BYTES  3072u
+#define CALL_MESSAGE_BYTES 768u
 
 void hf_summary_condense(struct hf_slice sql, struct hf_buf *out)
 {
@@ -53,7 +61,7 @@ static bool admits(struct hf_summary *s, struct hf_slice text)
     uint64_t shape;
     size_t slot;
 
-    if (s->n_items < HF_SUMMARY_ITEMS_MAX || hf_ddl_parse(text, &ddl))
+    if (s->n_items < HF_SUMMARY_ITEMS_MAX || hf_ddl_parse(text, &ddl) || hf_has_prefix_str(text, HF_SUMMARY_CALL))
         return true;
     if (s->n_shapes == HF_SUMMARY_ITEMS_MAX)
         return false;
@@ -118,6 +126,120 @@ void hf_summary_move(struct hf_summary *s, struct hf_summary *from)
     } else if (hf_summary_open(hf_buf_slice(&from->bytes), &items)) {
         while (hf_summary_next(&items, &item))
             add_item(s, item);
+    }
+    hf_summary_clear(from);
+}
+
+/* Appends the text until `out` has this length, and then "...". In a literal, quotes are doubled. */
+static void put_cut(struct hf_buf *out, struct hf_slice text, size_t len_max, bool is_literal)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if (out->len >= len_max + ((text.ptr[i] & 0xc0) == 0x80 ? 3 : 0)) { /* a character stays whole */
+            hf_buf_put(out, "...", 3);
+            return;
+        }
+        hf_buf_put_u8(out, text.ptr[i]);
+        if (is_literal && text.ptr[i] == '\'')
+            hf_buf_put_u8(out, '\'');
+    }
+}
+
+static void put_integer(struct hf_buf *out, int64_t value)
+{
+    out->len += hf_format_int64((char *)hf_buf_reserve(out, 24), value);
+}
+
+static void put_literal(struct hf_buf *out, const struct hf_sql_value *value)
+{
+    char text[32];
+
+    switch (value->type) {
+    case HF_SQL_NULL:
+        hf_buf_put(out, "NULL", 4);
+        break;
+    case HF_SQL_INTEGER:
+        put_integer(out, value->integer);
+        break;
+    case HF_SQL_FLOAT:
+        snprintf(text, sizeof text, "%.15g", value->real);
+        hf_buf_printf(out, "%.*g", strtod(text, NULL) == value->real ? 15 : 17, value->real);
+        break;
+    case HF_SQL_TEXT:
+        hf_buf_put_u8(out, '\'');
+        put_cut(out, value->bytes, CALL_VALUES_BYTES, true);
+        hf_buf_put_u8(out, '\'');
+        break;
+    case HF_SQL_BLOB:
+        hf_buf_put(out, "x'", 2);
+        for (size_t i = 0; i < value->bytes.len && out->len < CALL_VALUES_BYTES; i++)
+            hf_buf_printf(out, "%02x", value->bytes.ptr[i]);
+        hf_buf_printf(out, "%s'", out->len < CALL_VALUES_BYTES ? "" : "...");
+        break;
+    }
+}
+
+void hf_summary_describe_call(struct hf_buf *out, struct hf_slice name, struct hf_slice args, int64_t version,
+                              const char *code, struct hf_slice message)
+{
+    struct hf_reader in = hf_reader(args);
+    struct hf_sql_value value;
+    struct hf_slice none;
+
+    out->len = 0;
+    hf_buf_put(out, HF_SUMMARY_CALL, strlen(HF_SUMMARY_CALL));
+    hf_buf_put(out, name.ptr, name.len);
+    hf_buf_put_u8(out, '(');
+    while (out->len < CALL_VALUES_BYTES && hf_sql_arg_next(&in, &none, &value)) {
+        put_literal(out, &value);
+        hf_buf_put(out, ",", hf_reader_left(&in) != 0);
+    }
+    hf_buf_put(out, "...", hf_reader_left(&in) != 0 ? 3 : 0);
+    hf_buf_put(out, ") v", version != 0 ? 3 : 1);
+    if (version != 0)
+        put_integer(out, version);
+    if (code == NULL) {
+        hf_buf_put(out, HF_SUMMARY_CALL_OK, strlen(HF_SUMMARY_CALL_OK));
+        return;
+    }
+    hf_buf_printf(out, " -> %s ", code);
+    put_cut(out, message, out->len + CALL_MESSAGE_BYTES, false);
+}
+
+void hf_summary_add_call(struct hf_summary *s, struct hf_slice text)
+{
+    add_item(s, (struct hf_summary_item){1, text});
+}
+
+/* Returns the length of the text before the outcome, which begins with the first arrow outside the literals. */
+static size_t find_outcome(struct hf_slice text)
+{
+    struct hf_slice rest = text, token;
+
+    do
+        token = hf_sql_token(&rest);
+    while (token.len != 0 && token.ptr[0] != '>');
+    return text.len - rest.len - strlen(" ->");
+}
+
+void hf_summary_move_undone_calls(struct hf_summary *s, struct hf_summary *from)
+{
+    struct hf_reader items = hf_reader(hf_slice(NULL, 0));
+    struct hf_summary_item item;
+
+    (void)hf_summary_open(hf_buf_slice(&from->bytes), &items);
+    while (hf_summary_next(&items, &item)) {
+        size_t len;
+
+        if (!hf_has_prefix_str(item.text, HF_SUMMARY_CALL))
+            continue;
+        len = find_outcome(item.text);
+        if (hf_slice_eq(hf_slice(item.text.ptr + len, item.text.len - len), hf_slice_str(HF_SUMMARY_CALL_OK))) {
+            s->text.len = 0;
+            hf_buf_put(&s->text, item.text.ptr, len);
+            hf_buf_put(&s->text, HF_SUMMARY_CALL_UNDONE, strlen(HF_SUMMARY_CALL_UNDONE));
+            item.text = hf_buf_slice(&s->text);
+        }
+        add_item(s, item);
     }
     hf_summary_clear(from);
 }

@@ -103,9 +103,9 @@ enum hf_acl_verdict hf_acl_check_request(const struct hf_acl_user *u, const stru
 void hf_acl_refuse(struct hf_slice user_name, const struct hf_acl_refusal *refusal, struct hf_reply *out);
 bool hf_acl_may_read(const struct hf_acl_user *u, struct hf_slice key);
 bool hf_acl_may_read_object(const struct hf_acl_user *u, struct hf_slice name); /* such as "topic:orders" */
-/* Reports whether the user may use an SQL table. Key patterns apply to "table:NAME" for rows and to "schema:NAME" for
- * changes of the schema, ignoring case as SQL does. Unless the database is `default` or empty, "{DATABASE}:" precedes
- * them, and its case matters. u may be NULL, for a deleted user. */
+/* Reports whether the user may use an SQL table. Key patterns apply to "table:NAME" for rows, to "schema:NAME" for
+ * changes of the schema and to "function:NAME" for calls, ignoring case as SQL does. Unless the database is `default`
+ * or empty, "{DATABASE}:" precedes them, and its case matters. u may be NULL, for a deleted user. */
 bool hf_acl_may_use_table(const struct hf_acl_user *u, struct hf_slice database, const char *table,
                           enum hf_sql_access access);
 /* Reports whether the user may keep an existing subscription. For HF_SUBSCRIPTION_KEY and _PREFIX, this requires read

@@ -560,25 +560,42 @@ bool acl_may_run_named(const struct acl_selector *s, const char *name)
     return row != NULL && may_run(s, row, &no_args);
 }
 
-bool hf_acl_may_use_table(const struct hf_acl_user *u, struct hf_slice database, const char *table,
-                          enum hf_sql_access access)
+static bool may_use_in_database(const struct hf_acl_user *u, struct hf_slice database, const char *kind,
+                                const char *name, unsigned access)
 {
-    bool is_named = database.len != 0 && !hf_slice_eq(database, hf_slice_str("default"));
-    bool is_read = access == HF_SQL_ACCESS_READ, may = false;
+    bool is_named = database.len != 0 && !hf_slice_eq(database, hf_slice_str("default")), may = false;
+    acl_test *test = name == NULL ? acl_covers : is_named ? matches_in_database : matches_any_case;
     struct hf_buf key = {0};
 
     if (is_named)
         hf_buf_printf(&key, "{%.*s}:", (int)database.len, (const char *)database.ptr);
-    hf_buf_printf(&key, "%s:%s", access == HF_SQL_ACCESS_SCHEMA ? "schema" : "table", table);
+    hf_buf_printf(&key, "%s:%s", kind, name != NULL ? name : "");
     for (uint32_t i = 0; u != NULL && i < u->n && !may; i++) {
         const struct acl_selector *s = &u->selectors[i];
 
-        may = (acl_may_run_named(s, "sql.exec") || (is_read && acl_may_run_named(s, "sql.query"))) &&
-              may_use_object(s, hf_buf_slice(&key), is_read ? HF_ACCESS_READ : HF_ACCESS_WRITE,
-                             is_named ? matches_in_database : matches_any_case);
+        may = (acl_may_run_named(s, "sql.exec") || (access == HF_ACCESS_READ && acl_may_run_named(s, "sql.query"))) &&
+              may_use_object(s, hf_buf_slice(&key), access, test);
     }
     hf_buf_free(&key);
     return may;
+}
+
+bool hf_acl_may_use_table(const struct hf_acl_user *u, struct hf_slice database, const char *table,
+                          enum hf_sql_access access)
+{
+    static const struct {
+        const char *kind;
+        unsigned access;
+    } needs[] = {[HF_SQL_ACCESS_READ] = {"table", HF_ACCESS_READ},
+                 [HF_SQL_ACCESS_WRITE] = {"table", HF_ACCESS_WRITE},
+                 [HF_SQL_ACCESS_SCHEMA] = {"schema", HF_ACCESS_WRITE},
+                 [HF_SQL_ACCESS_READING_CALL] = {"function", HF_ACCESS_READ},
+                 [HF_SQL_ACCESS_WRITING_CALL] = {"function", HF_ACCESS_WRITE}};
+
+    if (access == HF_SQL_ACCESS_ALL)
+        return may_use_in_database(u, database, "table", NULL, HF_ACCESS_READ | HF_ACCESS_WRITE) &&
+               may_use_in_database(u, database, "schema", NULL, HF_ACCESS_WRITE);
+    return may_use_in_database(u, database, needs[access].kind, table, needs[access].access);
 }
 
 /* ---- some objects of a kind ---------------------------------------------------------------------- */

@@ -133,9 +133,10 @@ struct hf_sql_rights hf_rights_hold_sql(const struct hf_rights_user *u, struct h
 {
     struct acl_owners *owners;
     struct sql_user *user;
+    uint64_t max_steps = u != NULL && u->tenant != NULL ? u->tenant->max_steps : 0;
 
     if (u == NULL || u->may_all)
-        return (struct hf_sql_rights){0};
+        return (struct hf_sql_rights){.max_steps = max_steps};
     user = hf_malloc(sizeof *user + database.len);
     user->acl = u->acl;
     user->database = hf_slice(memcpy(user->name, database.ptr, database.len), database.len);
@@ -145,7 +146,7 @@ struct hf_sql_rights hf_rights_hold_sql(const struct hf_rights_user *u, struct h
     owners = hold_owners(u);
     user->first_owner = owners->first;
     user->era = u->all->era;
-    return (struct hf_sql_rights){allows_table, user, u->changed, is_claimed, owners};
+    return (struct hf_sql_rights){allows_table, user, u->changed, is_claimed, owners, max_steps};
 }
 
 void hf_rights_release_sql(struct hf_sql_rights *rights)

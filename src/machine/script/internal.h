@@ -14,6 +14,7 @@
  *   search.c      string.find, match, gmatch and gsub; pattern.c matches
  *   format.c      string.format
  *   json.c        cjson; msgpack.c: cmsgpack; pack.c: struct
+ *   program.h     the functions of SQL databases
  *   commands.c    EVAL and SCRIPT; functions.c: FUNCTION and FCALL; readers.c: which of them are read-only
  *
  * A Lua API call that fails does not return. A C function called from Lua must therefore not hold any resource that
@@ -57,9 +58,9 @@ struct compiled {
 
 /* A Lua state with the globals, before any code is compiled. */
 struct sandbox {
-    bool is_legacy, has_json_arrays; /* as in struct script_code */
-    uint64_t work;                   /* of the heap in its image */
-    lua_State *lua;                  /* in the heap, and therefore part of each image */
+    bool is_legacy, has_json_arrays, is_program; /* as in struct script_code */
+    uint64_t work;                               /* of the heap in its image */
+    lua_State *lua;                              /* in the heap, and therefore part of each image */
     struct script_image image;
     uintptr_t read_only[SANDBOX_TABLES_MAX], read_only_last; /* addresses of tables, and the highest of them */
     unsigned n_read_only;
@@ -85,7 +86,7 @@ enum builtin {
 struct machine {
     struct machine *next; /* in the list of idle machines */
     struct script_heap *heap;
-    struct sandbox sandboxes[3]; /* oldest first; built on first use. Each new global changes the addresses */
+    struct sandbox sandboxes[4]; /* oldest first; built on first use. Each new global changes the addresses */
     lua_CFunction builtins[N_BUILTINS];
     struct compiled compiled[SCRIPT_IMAGES_MAX];
     size_t compiled_bytes;

@@ -7,11 +7,12 @@
  *
  * Lua cannot unwind every error. A run that raises such an error is abandoned, together with the contents of the heap.
  */
-#include "script/internal.h"
+#include "script/program.h"
 #include "script/script.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/payer.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -21,16 +22,18 @@
 #define LOAD_MEMORY       (128u << 20)
 #define ERROR_MEMORY      (1u << 20) /* added to the limit for reading an error */
 #define KEPT_BUFFER_BYTES (1u << 20)
+#define IDLE_MACHINES_MAX 8u
 #define ERROR_TEXT_MAX    4096u /* of what a script says about its end */
 
 #define REGISTERING "Error registering functions: "
 
-/* Applying has a machine of its own, at the address that all nodes use. The others are for reads, as many as there are
- * at the same time. */
+/* Applying has a machine of its own, at the address that all nodes use. The others are for reads and for the
+ * functions of SQL databases, as many as there are at the same time. */
 static struct {
     pthread_mutex_t applying; /* held while for_apply runs */
     pthread_mutex_t list;
     struct machine *for_apply, *free;
+    unsigned n_free;
 } machines = {.applying = PTHREAD_MUTEX_INITIALIZER, .list = PTHREAD_MUTEX_INITIALIZER};
 
 struct machine *machine_of(lua_State *L)
@@ -52,6 +55,8 @@ static void on_count(lua_State *L, lua_Debug *ar)
 /* Raises an error without a value: there may be no memory for one. */
 static void end_run(lua_State *L)
 {
+    if (machine_of(L)->sandbox->is_program)
+        program_trace(L);
     lua_sethook(L, on_count, LUA_MASKCOUNT, 1);
     lua_pushnil(L);
     lua_error(L);
@@ -86,18 +91,23 @@ void count_overrun(lua_State *L)
 static void *change_memory(void *data, void *ptr, size_t old_size, size_t new_size)
 {
     struct machine *m = data;
-    bool is_spent;
+    bool is_program = m->sandbox->is_program && m->call, is_spent;
     void *changed;
 
     if (m->written && m->counts_chains && old_size == 0)
         chains_note_allocation(m, new_size);
     is_spent = new_size > old_size && m->heap->work > m->steps_end;
-    changed = is_spent ? NULL : script_heap_change(m->heap, ptr, old_size, new_size);
+    if (is_spent || (is_program && new_size > old_size && !program_may_allocate(m, new_size)))
+        changed = NULL;
+    else
+        changed = script_heap_change(m->heap, ptr, old_size, new_size);
     if (changed || new_size == 0)
         return changed;
     m->written = NULL;
     if (m->over == OVER_NOT)
         m->over = is_spent ? OVER_STEPS : OVER_MEMORY;
+    if (is_program) /* Lua calls no handler for this error */
+        program_trace(m->sandbox->lua);
     abandon_json();
     return NULL;
 }
@@ -187,6 +197,7 @@ static struct machine *new_machine(bool is_fixed)
     m = hf_calloc(1, sizeof *m);
     m->heap = heap;
     m->sandboxes[0].is_legacy = m->sandboxes[2].has_json_arrays = true;
+    m->sandboxes[3].has_json_arrays = m->sandboxes[3].is_program = true;
     build_sandbox(m, &m->sandboxes[2]);
     return m;
 }
@@ -206,14 +217,39 @@ static struct machine *take_machine(bool is_apply)
     }
     pthread_mutex_lock(&machines.list);
     m = machines.free;
-    if (m)
+    if (m) {
         machines.free = m->next;
+        machines.n_free--;
+    }
     pthread_mutex_unlock(&machines.list);
     return m ? m : new_machine(false);
 }
 
+static void forget(struct machine *m, struct compiled *c)
+{
+    m->compiled_bytes -= c->image.len + c->text.len;
+    hf_buf_free(&c->text);
+    script_image_free(&c->image);
+    c->is_there = false;
+}
+
+static void free_machine(struct machine *m)
+{
+    for (size_t i = 0; i < SCRIPT_IMAGES_MAX; i++)
+        forget(m, &m->compiled[i]);
+    for (size_t i = 0; i < sizeof m->sandboxes / sizeof m->sandboxes[0]; i++)
+        script_image_free(&m->sandboxes[i].image);
+    script_heap_free(m->heap);
+    hf_reply_free(&m->reply);
+    hf_buf_free(&m->text);
+    hf_free(m->words);
+    hf_free(m);
+}
+
 static void give_back(struct machine *m, bool is_apply)
 {
+    bool is_kept;
+
     count_for(NULL);
     chains_resume(NULL);
     m->call = NULL;
@@ -228,9 +264,15 @@ static void give_back(struct machine *m, bool is_apply)
         return;
     }
     pthread_mutex_lock(&machines.list);
-    m->next = machines.free;
-    machines.free = m;
+    is_kept = machines.n_free < IDLE_MACHINES_MAX;
+    if (is_kept) {
+        m->next = machines.free;
+        machines.free = m;
+        machines.n_free++;
+    }
     pthread_mutex_unlock(&machines.list);
+    if (!is_kept)
+        free_machine(m);
 }
 
 bool hf_script_reserve(void)
@@ -284,7 +326,7 @@ static void relax(struct machine *m, uint64_t steps)
 
 static struct sandbox *sandbox_of(struct machine *m, const struct script_code *code)
 {
-    return &m->sandboxes[!code->is_legacy + code->has_json_arrays];
+    return &m->sandboxes[!code->is_legacy + code->has_json_arrays + code->is_program];
 }
 
 static unsigned load_steps(const struct machine *m)
@@ -341,6 +383,13 @@ static bool compile(struct machine *m, const struct script_code *code, struct hf
     m->sandbox = sandbox_of(m, code);
     if (!m->sandbox->lua)
         build_sandbox(m, m->sandbox);
+    if (code->is_program) {
+        begin(m, code, &m->sandbox->image, m->call->steps_max, PROGRAM_LOAD_MEMORY);
+        m->loading = code;
+        ending = guard(m, program_load, code);
+        m->loading = NULL;
+        return ending == ENDED_WELL;
+    }
     begin(m, code, &m->sandbox->image, load_steps(m), LOAD_MEMORY);
     if (code->text.len > SCRIPT_CODE_BYTES_MAX) {
         hf_reply_errorf(out, "ERR the code is longer than %u bytes", SCRIPT_CODE_BYTES_MAX);
@@ -361,14 +410,6 @@ static bool compile(struct machine *m, const struct script_code *code, struct hf
     if (ending == ABANDONED)
         put_load_error(m, REGISTERING, "", NULL);
     return ending == ENDED_WELL;
-}
-
-static void forget(struct machine *m, struct compiled *c)
-{
-    m->compiled_bytes -= c->image.len + c->text.len;
-    hf_buf_free(&c->text);
-    script_image_free(&c->image);
-    c->is_there = false;
 }
 
 /* Tenants share compiled code, because many run the same libraries. They do not trust each other, and SHA-1 has
@@ -678,4 +719,35 @@ bool script_run(struct script_call *call, bool is_apply, struct hf_reply *out)
     }
     give_back(m, is_apply);
     return ending == ENDED_WELL;
+}
+
+/* The machine and its cache outlive the request, so they are charged to the node. */
+bool script_run_program(struct script_call *call, struct hf_buf *error)
+{
+    uint32_t payer = hf_payer_use(HF_PAYER_NODE);
+    struct machine *m = take_machine(false);
+    const struct script_image *image = NULL;
+    bool is_done;
+
+    if (m && !sandbox_of(m, call->code)->lua) /* nothing may interrupt this */
+        build_sandbox(m, sandbox_of(m, call->code));
+    if (m) {
+        m->call = call;
+        image = get_compiled(m, call->code, &call->loading_steps, NULL);
+    }
+    (void)hf_payer_use(payer);
+    if (!m) {
+        hf_buf_printf(error, "this node has no address space for another function; raise its limit of virtual memory");
+        return false;
+    }
+    is_done = image != NULL;
+    if (is_done && call->function) {
+        begin(m, call->code, image, call->steps_max, call->memory_max);
+        m->random = call->seed & 0xffffffffffff;
+        is_done = guard(m, program_call, call->code) == ENDED_WELL;
+    }
+    if (!is_done)
+        program_explain(m);
+    give_back(m, false);
+    return is_done;
 }

@@ -4,6 +4,7 @@
 #define HF_SCRIPT_MACHINE_H
 
 #include "base/buf.h"
+#include "base/sql_limits.h"
 #include "resp/resp.h"
 #include "value/reply.h"
 
@@ -12,7 +13,7 @@
 /* The defaults of script-steps and script-memory. A Lua instruction is one step, and more expensive operations count as
  * several. The budget is not a duration, so a script ends at the same point on every node. All limits are part of the
  * replicated semantics. */
-#define SCRIPT_STEPS_DEFAULT  500000000u
+#define SCRIPT_STEPS_DEFAULT  HF_SCRIPT_STEPS_DEFAULT
 #define SCRIPT_MEMORY_DEFAULT (512u << 20)
 /* In a realm, these limit the settings. The scripts of one request share the steps. */
 #define SCRIPT_TENANT_STEPS  50000000u
@@ -32,6 +33,7 @@ struct script_code {
     struct hf_slice text; /* without the #! line, but with its line break */
     uint64_t realm;       /* in which it runs */
     bool is_library;
+    bool is_program;       /* the library of an SQL database (program.h) */
     bool is_legacy;        /* the cluster is below level 5: Lua and its libraries behave as in release 0.2.0 */
     bool has_json_arrays;  /* the cluster has HF_LEVEL_REDIS_8 */
     bool counts_collector; /* the cluster has HF_LEVEL_COLLECTOR */
@@ -74,6 +76,9 @@ struct script_call {
 /* Runs the script and appends its reply, one flat value. Returns false if the reply is an error. is_apply: the run must
  * be identical on all nodes; only one thread of a process makes such a run at a time. */
 bool script_run(struct script_call *call, bool is_apply, struct hf_reply *out);
+/* Loads a program, and calls its function unless that is NULL. `call` is part of a struct program_run, which receives
+ * the result. If it returns false, it may have appended to `error`. */
+bool script_run_program(struct script_call *call, struct hf_buf *error);
 /* Compiles the code. On failure, returns false with the error in out. *steps is as script_call.loading_steps. */
 bool script_compile(const struct script_code *code, uint64_t *steps, struct hf_reply *out);
 

@@ -79,6 +79,12 @@ struct script_heap *script_heap_new(bool is_fixed)
     return &b->heap;
 }
 
+void script_heap_free(struct script_heap *h)
+{
+    hf_payer_charge(HF_PAYER_NODE, -(int64_t)(block_of(h)->usable + offsetof(struct block, heap)));
+    munmap(block_of(h), BLOCK_BYTES);
+}
+
 void script_heap_limit(struct script_heap *h, uint64_t bytes)
 {
     HF_ASSERT(bytes >= SCRIPT_MEMORY_MIN && bytes <= SCRIPT_MEMORY_MAX);

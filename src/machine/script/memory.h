@@ -33,6 +33,7 @@ struct script_image {
 /* is_fixed: maps the block at the address that all nodes use; a process has one such block. Returns NULL if the mapping
  * fails. */
 struct script_heap *script_heap_new(bool is_fixed);
+void script_heap_free(struct script_heap *h);
 /* Limits the bytes in use. Free blocks are not coalesced, so the heap may grow to four times the limit. */
 void script_heap_limit(struct script_heap *h, uint64_t bytes);
 /* Discards all allocations, and returns the pages of a large run to the system. */

@@ -18,9 +18,10 @@ interpreter_lib = static_library('hf_interpreter', files('interpreter.c'),
   c_args: ['-ffp-contract=off', '-O2', '-fno-sanitize=all'], include_directories: inc,
   dependencies: lua_dep.partial_dependency(compile_args: true))
 script_lib = static_library('hf_script', files('api.c', 'call.c', 'chains.c', 'commands.c', 'core.c', 'costs.c', 'exact.c', 'format.c', 'functions.c',
-    'json.c', 'libc.c', 'machine.c', 'memory.c', 'msgpack.c', 'numbers.c', 'pack.c', 'pattern.c', 'probe.c', 'readers.c', 'returned.c', 'rights.c',
+    'json.c', 'libc.c', 'machine.c', 'memory.c', 'msgpack.c', 'numbers.c', 'pack.c', 'pattern.c', 'probe.c', 'program.c', 'program_api.c', 'program_value.c',
+    'readers.c', 'returned.c', 'rights.c',
     'sandbox.c', 'search.c', 'spellings.c', 'value.c'),
   objects: interpreter_lib.extract_all_objects(recursive: false), c_args: '-ffp-contract=off', include_directories: inc,
-  dependencies: [common_dep, types_dep, acl_dep, rdb_dep, lua_dep, dependency('libcrypto', version: '>=3.0')])
+  dependencies: [common_dep, types_dep, acl_dep, pipeline_dep, rdb_dep, lua_dep, dependency('libcrypto', version: '>=3.0')])
 script_dep = declare_dependency(link_with: script_lib, link_args: lua_wraps, include_directories: inc,
-  dependencies: [common_dep, types_dep, lua_json_dep, lua_bit_dep, lua_dep, dependency('libcrypto', version: '>=3.0')])
+  dependencies: [common_dep, types_dep, pipeline_dep, lua_json_dep, lua_bit_dep, lua_dep, dependency('libcrypto', version: '>=3.0')])

@@ -1,6 +1,6 @@
 /* sandbox.c: the globals of a script: those that Redis provides, except any that could reach outside the script. They
  * are reset for each run, so no other run sees a change to them. */
-#include "script/internal.h"
+#include "script/program.h"
 
 #define PCALL_STEPS 50u          /* with an error that it catches */
 #define READ_ONLY   "__readonly" /* in metatables of what a script may not add to */
@@ -214,6 +214,12 @@ void open_sandbox(lua_State *L)
     open_pack(L);
     open_redis(L);
     open_costs(L);
+    if (machine_of(L)->sandbox->is_program) {
+        open_sql(L);
+        lua_getfield(L, -1, "sql");
+        protect(L, false);
+        lua_pop(L, 1);
+    }
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
         lua_getfield(L, -1, tables[i]);
         protect(L, false);

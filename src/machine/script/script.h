@@ -3,6 +3,7 @@
 #define HF_SCRIPT_SCRIPT_H
 
 #include "command/command.h"
+#include "pipeline/call.h"
 
 extern const struct hf_command hf_commands_script[];
 extern const struct hf_command hf_commands_function[];
@@ -15,6 +16,9 @@ bool hf_script_reserve(void);
 unsigned hf_script_probe(uint32_t *hashes, unsigned n_max);
 /* Clears the cache of read-only scripts, at the start of a simulation. */
 void hf_script_forget_readers(void);
+
+/* Runs a function of an SQL database, as hf_engine_caller.interpret. Any thread. */
+enum hf_call_outcome hf_script_interpret(struct hf_call *call);
 
 /* Visits the scripts that SCRIPT LOAD has stored, with their SHA-1 in hexadecimal. cb returns false to stop. */
 typedef bool (*hf_script_cb)(void *data, struct hf_slice sha, struct hf_slice source);

@@ -5,6 +5,7 @@
 #include "base/util.h"
 #include "command/args.h"
 #include "command/nest.h"
+#include "pipeline/call.h"
 #include "pipeline/pipeline.h"
 #include "sql/pages.h"
 #include "types/collection.h"
@@ -228,6 +229,33 @@ struct hf_sql_demand hf_sql_read_demand(struct hf_reader *in)
     return demand;
 }
 
+/* Nothing shows how a function uses its arguments, and in Lua "10" is less than "9" and differs from 10. */
+static bool check_words_of_call(const struct hf_args *args, uint32_t first, struct hf_reply *err)
+{
+    struct hf_buf letters = {0};
+    struct hf_call_text call;
+    uint32_t number = 0;
+    int64_t integer;
+
+    if (!hf_is_call(args->at[first - 1]) || hf_call_parse(args->at[first - 1], &call) != NULL ||
+        hf_slice_is(call.name, HF_CALL_DEPLOY))
+        return true;
+    for (uint32_t i = first; i < args->n; i++) {
+        bool is_number = hf_sql_looks_like_number(args->at[i]);
+
+        hf_buf_put_u8(&letters, !is_number ? 't' : hf_parse_int64(args->at[i], &integer) ? 'i' : 'f');
+        number = is_number && number == 0 ? i - first + 1 : number;
+    }
+    if (number != 0)
+        hf_reply_errorf(err,
+                        HF_SQL_ARGS_INVALID " argument %u looks like a number, but the function would receive a text; "
+                                            "put TYPES %.*s before the statement (i is an integer, f a float, and t a "
+                                            "text)",
+                        number, (int)letters.len, (const char *)letters.data);
+    hf_buf_free(&letters);
+    return number == 0;
+}
+
 bool hf_sql_request(const struct hf_args *args, struct hf_buf *scratch, struct hf_slice *out, struct hf_reply *err)
 {
     struct options options = parse_options(args);
@@ -258,6 +286,8 @@ bool hf_sql_request(const struct hf_args *args, struct hf_buf *scratch, struct h
         hf_reply_error(err, HF_SQL_ARGS_INVALID " TYPES must have one letter for each argument");
         return false;
     }
+    if (options.types == NULL && first < args->n && !check_words_of_call(args, first, err))
+        return false;
     for (; problem == NULL && first + n < args->n; n++) {
         struct hf_sql_value value;
 

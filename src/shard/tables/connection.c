@@ -27,6 +27,13 @@ static uint64_t monotonic_ms(void *data)
     return env->boot_ms(env);
 }
 
+static uint64_t monotonic_ns(void *data)
+{
+    struct hf_env *env = data;
+
+    return env->boot_ns(env);
+}
+
 struct hf_sql_connection *hf_sql_connection_new(struct hf_env *env, struct hf_holders *holders, const char *temp_dir,
                                                 bool is_writer)
 {
@@ -43,6 +50,7 @@ struct hf_sql_connection *hf_sql_connection_new(struct hf_env *env, struct hf_ho
                                                          .temp_dir = temp_dir,
                                                          .node_bytes = holders != NULL ? holders->limit_bytes : 0,
                                                          .monotonic_ms = monotonic_ms,
+                                                         .monotonic_ns = monotonic_ns,
                                                          .data = env});
     (void)hf_payer_use(former);
     return c;

@@ -1,4 +1,4 @@
-tables_deps = [apply_dep, dispatch_dep, engine_dep, pipeline_dep, propose_dep, sql_dep,
+tables_deps = [apply_dep, dispatch_dep, engine_dep, pipeline_dep, propose_dep, script_dep, sql_dep,
   dependency('libcrypto', version: '>=3.0')]
 tables_lib = static_library('hf_tables', files(
     'ahead.c', 'confirm.c', 'connection.c', 'database.c', 'fingerprints.c', 'index_faults.c', 'lock.c', 'marks.c', 'migrations.c', 'nested.c',

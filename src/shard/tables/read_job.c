@@ -1,6 +1,7 @@
 /* read_job.c: runs queries on a reader's thread. See read_job.h. */
 #include "tables/read_job.h"
 
+#include "script/script.h"
 #include "sql/realm.h"
 #include "sql/sql.h"
 
@@ -97,13 +98,15 @@ static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, 
                                             .wall_ms = job->wall_ms,
                                             .timeout = job->timeout,
                                             .may_check = q->may_check,
-                                            .has_number_level = job->has_number_level,
+                                            .has_number_level = job->level >= HF_LEVEL_NUMBERS,
                                             .checks_indexes = true,
-                                            .has_rebuild_level = job->has_rebuild_level,
+                                            .has_rebuild_level = job->level >= HF_LEVEL_REBUILDS,
                                             .has_recursive_triggers =
                                                 job->snapshot->options & HF_PAGES_RECURSIVE_TRIGGERS,
                                             .after_transaction = job->continued ? &latest : NULL,
                                             .should_stop = should_stop,
+                                            .interpret = job->level >= HF_LEVEL_FUNCTIONS ? hf_script_interpret : NULL,
+                                            .user_name = q->user_name,
                                             .data = job};
     struct hf_pipeline pipeline;
     struct hf_slice request;

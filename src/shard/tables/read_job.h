@@ -25,6 +25,7 @@ struct hf_query {
     void *owner; /* equal for the queries of one lane, which are adjacent */
     const atomic_bool *is_canceled;
     struct hf_sql_rights rights;
+    struct hf_slice user_name;
     uint64_t user;  /* hf_tables_user_of */
     bool may_check; /* hf_tables_may_check */
     /* out */
@@ -45,7 +46,7 @@ struct hf_read_job {
     struct hf_slice database;           /* in the first query */
     struct hf_pages_snapshot *snapshot; /* of `default`; the job replaces it with a later one of its database */
     struct hf_sql_limits limits;
-    bool has_number_level; /* as in hf_engine_caller */
+    uint32_t level; /* the feature level of the cluster */
     uint64_t wall_ms;
     uint64_t budget_ns; /* of one query; 0 = none */
     /* The identity that a transaction gets in the results if it is open after a query. The job ends with that query. */
@@ -56,7 +57,6 @@ struct hf_read_job {
     bool is_unread;         /* it then moves to `snapshot` */
     bool is_deferred;       /* it can move to the writer */
     const char *timeout;    /* as in hf_engine_caller, for the only query */
-    bool has_rebuild_level; /* as in hf_engine_caller */
     bool shrinks;           /* an engine whose transaction stays open frees its caches */
     atomic_bool must_yield; /* set by the loop while the job runs; stops its query */
     /* out */

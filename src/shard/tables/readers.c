@@ -178,9 +178,14 @@ static struct line *find_line(const struct hf_readers *r, const struct hf_lane *
     return line;
 }
 
+static struct hf_slice user_name_of(const struct hf_dispatch_req *req)
+{
+    return req->user ? hf_rights_name(req->user) : hf_slice_str("default");
+}
+
 uint64_t hf_tables_user_of(const struct hf_dispatch_req *req)
 {
-    struct hf_slice name = req->user ? hf_rights_name(req->user) : hf_slice_str("default");
+    struct hf_slice name = user_name_of(req);
 
     return hf_tables_realm_of(req) != 0 ? hf_hash64("", 0, hf_tables_realm_of(req)) : hf_hash64(name.ptr, name.len, 0);
 }
@@ -835,6 +840,7 @@ static void add_query(struct reader *reader, struct line *line, struct hf_dispat
     reader->queries[reader->work.n++] = (struct hf_query){.req = req,
                                                           .owner = line,
                                                           .user = line->user,
+                                                          .user_name = user_name_of(req),
                                                           .may_check = hf_tables_may_check(req),
                                                           .is_canceled = &line->is_canceled,
                                                           .rights = hf_rights_hold_sql(req->user, database_of(req))};
@@ -960,9 +966,8 @@ static bool start_job(struct hf_readers *r, enum query_tier tier, uint64_t budge
                                  .shrinks = r->open.total >= CACHING_TRANSACTIONS_MAX,
                                  .node = r->config.node_id,
                                  .id = hf_prng_next(&r->prng) | 1};
-    work->has_number_level = hf_state_level(r->config.state) >= HF_LEVEL_NUMBERS;
+    work->level = hf_state_level(r->config.state);
     work->limits.defers = hf_readers_defers(r);
-    work->has_rebuild_level = hf_state_level(r->config.state) >= HF_LEVEL_REBUILDS;
     reader->tier = tier;
     reader->transaction = NULL;
     (void)hf_fair_choose(&r->queues[tier]);

@@ -1,6 +1,7 @@
 /* tables.c: connects the writers and the readers to dispatch. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/util.h"
 #include "command/budget.h"
 #include "command/point.h"
 #include "sql/pages.h"
@@ -13,6 +14,7 @@
 struct hf_tables {
     struct hf_sql_limits limits;
     struct hf_budget_settings budget;
+    int64_t script_steps;
     struct hf_versions *versions;
     struct hf_sql_writers *writers;
     struct hf_readers *readers;
@@ -88,10 +90,17 @@ struct hf_tables *hf_tables_open(const struct hf_tables_parts *parts, const stru
     return t;
 }
 
+static void follow_settings(struct hf_tables *t)
+{
+    t->limits.apply_bytes = t->budget.bytes;
+    t->limits.tenant_steps = t->budget.steps;
+    t->limits.script_steps = (uint64_t)t->script_steps;
+}
+
 void hf_tables_set_limits(struct hf_tables *t, const struct hf_sql_limits *limits)
 {
     t->limits = *limits;
-    t->limits.apply_bytes = t->budget.bytes;
+    follow_settings(t);
 }
 
 void hf_tables_on_role(void *data, uint64_t led_term)
@@ -108,7 +117,9 @@ void hf_tables_on_setting(void *data, struct hf_slice name, struct hf_slice valu
     struct hf_tables *t = data;
 
     hf_budget_follow(&t->budget, name, value);
-    t->limits.apply_bytes = t->budget.bytes;
+    if (hf_slice_is(name, "config.script-steps") && !hf_parse_int64(value, &t->script_steps))
+        t->script_steps = 0;
+    follow_settings(t);
     /* A writer that has waited for a restore point would otherwise continue only at its next poll. */
     if (hf_slice_is(name, HF_SETTING_OWN_POINT) && hf_point_parse(value).until_ms == 0)
         hf_sql_writers_wake(t->writers);

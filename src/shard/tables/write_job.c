@@ -5,6 +5,8 @@
 #include "engine/patch.h"
 #include "pipeline/schema_events.h"
 #include "pipeline/summary.h"
+#include "script/script.h"
+#include "store/realm_pages.h"
 #include "tables/nested.h"
 
 #include <inttypes.h>
@@ -377,6 +379,7 @@ void hf_write_job_run(struct hf_write_job *job)
                                       .voters = job->voters,
                                       .should_stop = should_stop,
                                       .command = put_command,
+                                      .interpret = job->level >= HF_LEVEL_FUNCTIONS ? hf_script_interpret : NULL,
                                       .data = job};
     uint64_t held_bytes = 0, start_ns = job->env->boot_ns(job->env);
     uint64_t turn_end_ns = start_ns + HF_WRITE_TURN_MS * 1000000;
@@ -410,6 +413,9 @@ void hf_write_job_run(struct hf_write_job *job)
 
         caller.rights = request->rights;
         caller.user = job->last_user = request->user;
+        caller.user_name = request->sender.user.len != 0 ? request->sender.user : hf_slice_str("default");
+        caller.database =
+            hf_realm_of_database(request->sender.database.name) == 0 ? request->sender.database.name : hf_slice_str("");
         caller.may_check = request->may_check;
         caller.migration = request->migration;
         caller.timeout = request->timeout;

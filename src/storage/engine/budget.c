@@ -142,10 +142,10 @@ bool budget_reserve(struct budget *b, uint64_t bytes)
     return false;
 }
 
-static bool cover(struct budget *b, uint64_t statement_bytes, uint64_t result_bytes)
+static bool cover(struct budget *b, uint64_t statement_bytes, uint64_t function_bytes, uint64_t result_bytes)
 {
-    uint64_t all = statement_bytes + RESULT_COPIES * result_bytes;
-    uint64_t before = b->statement_bytes + RESULT_COPIES * b->result_bytes, counted, rounded;
+    uint64_t all = statement_bytes + function_bytes + RESULT_COPIES * result_bytes;
+    uint64_t before = b->statement_bytes + b->function_bytes + RESULT_COPIES * b->result_bytes, counted, rounded;
 
     if (all > b->checked_bytes + SMALL_BYTES && b->refusal == BUDGET_NOT_REFUSED) {
         if (!has_room(b, all > before ? all - before : 0)) {
@@ -170,6 +170,7 @@ static bool cover(struct budget *b, uint64_t statement_bytes, uint64_t result_by
         return false;
     }
     b->statement_bytes = statement_bytes;
+    b->function_bytes = function_bytes;
     b->result_bytes = result_bytes;
     return true;
 }
@@ -177,20 +178,25 @@ static bool cover(struct budget *b, uint64_t statement_bytes, uint64_t result_by
 bool budget_set_statement(struct budget *b, uint64_t bytes)
 {
     if (b->checked_bytes != 0 || bytes + RESULT_COPIES * b->result_bytes > SMALL_BYTES)
-        return cover(b, bytes, b->result_bytes);
+        return cover(b, bytes, b->function_bytes, b->result_bytes);
     b->statement_bytes = bytes; /* this is called for every allocation */
     return true;
 }
 
+bool budget_set_function(struct budget *b, uint64_t bytes)
+{
+    return bytes == b->function_bytes || cover(b, b->statement_bytes, bytes, b->result_bytes);
+}
+
 bool budget_set_results(struct budget *b, uint64_t bytes)
 {
-    return cover(b, b->statement_bytes, bytes);
+    return cover(b, b->statement_bytes, b->function_bytes, bytes);
 }
 
 void budget_end_statement(struct budget *b, uint64_t result_bytes)
 {
-    (void)cover(b, 0, result_bytes < b->result_bytes ? result_bytes : b->result_bytes);
-    if (b->granted_bytes != 0 && RESULT_COPIES * b->result_bytes <= b->uncounted_bytes)
+    (void)cover(b, 0, b->function_bytes, result_bytes < b->result_bytes ? result_bytes : b->result_bytes);
+    if (b->granted_bytes != 0 && b->function_bytes + RESULT_COPIES * b->result_bytes <= b->uncounted_bytes)
         (void)grant(b, 0);
     b->refusal = BUDGET_NOT_REFUSED;
 }

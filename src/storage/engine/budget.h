@@ -34,15 +34,16 @@ struct budget {
     uint64_t large_bytes;
     /* private */
     uint64_t shared_bytes, uncounted_bytes;
-    uint64_t statement_bytes, result_bytes, granted_bytes, reserved_bytes, checked_bytes;
+    uint64_t statement_bytes, function_bytes, result_bytes, granted_bytes, reserved_bytes, checked_bytes;
     bool is_writer, is_large;
     struct hf_list_node in_waiters;
 };
 
 void budget_begin(struct budget *b, const struct hf_sql_limits *limits, bool is_writer);
-/* Set what SQLite has allocated for the current statement, and the size of the request's results. An increase may
- * wait, and returns false if it is refused. */
+/* Set what SQLite has allocated for the current statement, the heap of the current function, and the size of the
+ * request's results. An increase may wait, and returns false if it is refused. */
 bool budget_set_statement(struct budget *b, uint64_t bytes);
+bool budget_set_function(struct budget *b, uint64_t bytes);
 bool budget_set_results(struct budget *b, uint64_t bytes);
 void budget_end_statement(struct budget *b, uint64_t result_bytes);
 /* Charges the thread's payer for memory that will be allocated outside SQLite, in place of the previous reservation.

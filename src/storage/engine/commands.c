@@ -41,16 +41,12 @@ static int put_word(struct hf_commands *base, struct hf_slice word)
     return SQLITE_OK;
 }
 
-/* Takes the words of one row from `in`. */
-static int put_row(struct commands *c, struct hf_reader *in, size_t n, struct hf_buf *error)
+static int put_words(struct commands *c, const struct hf_slice *words, size_t n, struct hf_buf *error)
 {
-    struct hf_slice *words = hf_malloc((n + 1) * sizeof *words);
     size_t start = c->rows.len;
     int rc = SQLITE_OK;
 
-    for (size_t i = 0; i < n; i++)
-        words[i] = hf_read_slice(in);
-    if (in->failed || !c->caller->command(c->caller->data, words, n, &c->rows, error)) {
+    if (!c->caller->command(c->caller->data, words, n, &c->rows, error)) {
         rc = SQLITE_ERROR;
     } else if (c->n_committed + c->n_rows >= COMMANDS_MAX || c->committed.len + c->rows.len > COMMANDS_BYTES_MAX) {
         hf_buf_printf(error, COMMANDS_TOO_MANY, COMMANDS_MAX, COMMANDS_BYTES_MAX);
@@ -60,8 +56,28 @@ static int put_row(struct commands *c, struct hf_reader *in, size_t n, struct hf
         c->n_rows++;
     else
         c->rows.len = start;
+    return rc;
+}
+
+/* Takes the words of one row from `in`. */
+static int put_row(struct commands *c, struct hf_reader *in, size_t n, struct hf_buf *error)
+{
+    struct hf_slice *words = hf_malloc((n + 1) * sizeof *words);
+    int rc;
+
+    for (size_t i = 0; i < n; i++)
+        words[i] = hf_read_slice(in);
+    rc = in->failed ? SQLITE_ERROR : put_words(c, words, n, error);
     hf_free(words);
     return rc;
+}
+
+int commands_add(struct commands *c, const struct hf_slice *words, size_t n, struct hf_buf *error)
+{
+    if (c->has_joined && c->caller->command != NULL)
+        return put_words(c, words, n, error);
+    hf_buf_printf(error, "commands cannot be run here");
+    return SQLITE_ERROR;
 }
 
 static int on_update(sqlite3_vtab *vtab, int argc, sqlite3_value **argv, sqlite3_int64 *rowid)

@@ -19,6 +19,8 @@ int commands_attach(struct commands *c, struct sqlite3 *db);
 /* Adds the schema events (pipeline/schema_events.h) of a statement that has succeeded. They are committed, dropped and
  * taken with the rows. Returns SQLite's result code; it can fail only in a transaction. */
 int commands_add_events(struct commands *c, struct hf_slice events, bool is_in_transaction);
+/* Checks and adds a row, after a statement of the open transaction has written to the table. Returns SQLite's code. */
+int commands_add(struct commands *c, const struct hf_slice *words, size_t n, struct hf_buf *error);
 /* Outside a transaction: checks and commits a client's rows, (u32 n, n slices)*. Returns SQLite's result code. */
 int commands_add_rows(struct commands *c, struct hf_slice rows, struct hf_buf *error);
 size_t commands_event_bytes(const struct commands *c);

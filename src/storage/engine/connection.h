@@ -2,6 +2,7 @@
 #ifndef HF_ENGINE_CONNECTION_H
 #define HF_ENGINE_CONNECTION_H
 
+#include "base/hash.h"
 #include "engine/indexes.h"
 #include "engine/memory.h"
 #include "engine/patch_internal.h"
@@ -12,6 +13,15 @@
 
 /* Why the engine has interrupted the current statement. */
 enum interruption { NOT_INTERRUPTED, INTERRUPTED_BY_CALLER, INTERRUPTED_BY_TIME, INTERRUPTED_BY_SPACE };
+
+/* The current program of the database (code.c). */
+struct code {
+    int64_t version; /* 0: it is unknown, or there is none */
+    struct hf_buf label, source;
+    struct hf_hash128 hash;
+    bool may_roll_back; /* the open transaction may have deployed it, so each statement drops it */
+};
+void code_forget(struct code *code);
 
 struct hf_engine {
     struct hf_engine_config config;
@@ -25,6 +35,8 @@ struct hf_engine {
     struct hf_buf diffs, taken_commands, taken_schemas;
     struct commands *commands;
     struct hf_summary open_summary, committed_summary, taken_summary;
+    struct hf_buf call_summary; /* of the last CALL */
+    struct code code;
     bool is_unreadable;
     uint64_t last_schema_change;
     enum hf_engine_pragma pragma;

@@ -433,7 +433,10 @@ void hf_engine_use(struct hf_engine *e, const struct hf_engine_source *source, u
         e->vacuum_change = 0;
     e->source = *source;
     overlay_use(&e->overlay, &(struct hf_engine_source){read_source, e, source->state, source->epoch}, applied);
-    if (!has_own_state || hf_pages_sum_eq(before, overlay_taken_state(&e->overlay).sum))
+    if (hf_pages_sum_eq(before, overlay_taken_state(&e->overlay).sum))
+        return;
+    code_forget(&e->code);
+    if (!has_own_state)
         return;
     /* Another writer has changed the database. Nothing that was built on the former state may continue. */
     if (e->config.is_writer)
@@ -462,6 +465,8 @@ void hf_engine_reset(struct hf_engine *e)
     hf_summary_free(&e->open_summary);
     hf_summary_free(&e->committed_summary);
     hf_summary_free(&e->taken_summary);
+    hf_buf_free(&e->call_summary);
+    code_forget(&e->code);
 }
 
 bool hf_engine_in_transaction(const struct hf_engine *e)
@@ -582,6 +587,7 @@ void hf_engine_rewind(struct hf_engine *e, uint64_t mark)
         e->patch.schema_pages.len = 0;
     e->patch.is_untaken = e->patch.is_partly_loaded = false;
     e->vfs.is_cache_stale = true;
+    code_forget(&e->code);
     overlay_rewind(&e->overlay, mark);
 }
 
@@ -604,6 +610,7 @@ int hf_engine_read_reused(struct hf_engine *e, uint64_t number, uint32_t positio
 void hf_engine_shrink(struct hf_engine *e)
 {
     statement_clear(&e->cache);
+    code_forget(&e->code);
     if (e->db != NULL)
         sqlite3_db_release_memory(e->db);
 }

@@ -14,6 +14,7 @@
 #include "base/sql_limits.h"
 #include "base/sql_rights.h"
 #include "dialect/dialect.h"
+#include "pipeline/call.h"
 #include "pipeline/pipeline.h"
 #include "store/pages.h"
 
@@ -24,7 +25,8 @@ struct hf_engine_config {
     struct hf_fs *fs;     /* for temporary files; NULL keeps them in memory */
     const char *temp_dir; /* an existing directory; copied. A file is unlinked as soon as it is created */
     uint64_t node_bytes;  /* large requests fail before the process's heap reaches this size; 0 = no limit */
-    /* Both are called on the engine's thread. */
+    /* These are called on the engine's thread. */
+    uint64_t (*monotonic_ns)(void *data); /* NULL: calls take no time */
     uint64_t (*monotonic_ms)(void *data); /* NULL: statements have no time limit */
     uint64_t (*wall_ms)(void *data);      /* for `now`, unless the caller has a time */
     void *data;
@@ -97,6 +99,12 @@ struct hf_engine_caller {
     bool (*should_stop)(void *data); /* polled between statements, and about every 20 microseconds within one */
     /* Checks one row of hf_commands and appends its encoding to `out`, or returns false and a message in `error`. */
     bool (*command)(void *data, const struct hf_slice *words, size_t n, struct hf_buf *out, struct hf_buf *error);
+    /* Runs a function for CALL. It is NULL below HF_LEVEL_FUNCTIONS. */
+    enum hf_call_outcome (*interpret)(struct hf_call *call);
+    struct hf_slice user_name, database; /* as in struct hf_call */
+    /* Follows each call of a function that exists, unless its run was stopped or needs the writer. The name is folded.
+     */
+    void (*on_call)(void *data, struct hf_slice function, enum hf_call_outcome outcome, uint64_t elapsed_us);
     void *data;
 };
 

@@ -9,6 +9,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "engine/statement.h"
+#include "pipeline/call.h"
 #include "pipeline/ddl.h"
 
 #include <inttypes.h>
@@ -33,6 +34,7 @@ struct hf_guard {
     sqlite3_stmt *stmt;                 /* NULL before hf_guard_check */
     struct hf_guard_memory memory;
     unsigned seen;
+    bool may_change_code, alters_code;
     char *new_virtual_table;
     const char *statistics; /* a statistics table that it uses without permission */
     enum hf_sql_access statistics_access;
@@ -68,6 +70,15 @@ static int require(struct hf_guard *g, const char *table, enum hf_sql_access acc
 static bool is_internal(const char *name)
 {
     return sqlite3_strnicmp(name, "sqlite_", 7) == 0;
+}
+
+/* Its rows run with access to all tables, and engines keep a copy of the last one (code.c). */
+static int protect_code(struct hf_guard *g, const char *name)
+{
+    if (g->may_change_code || sqlite3_stricmp(name, HF_CALL_TABLE) != 0)
+        return SQLITE_OK;
+    return refuse(g,
+                  "the table " HF_CALL_TABLE " is reserved for functions, and only CALL " HF_CALL_DEPLOY " changes it");
 }
 
 /* The schema, counters and statistics are visible to all users, except for the samples of rows in sqlite_stat4. */
@@ -149,7 +160,7 @@ static int authorize_new_table(struct hf_guard *g, const char *name)
 {
     if (sqlite3_stricmp(name, "hf_commands") == 0)
         return refuse(g, "the name hf_commands is reserved");
-    return authorize_schema(g, name);
+    return protect_code(g, name) != SQLITE_OK ? SQLITE_DENY : authorize_schema(g, name);
 }
 
 /* Indexes share their namespace with tables, and triggers with those of other tables. A name such as a_b_c belongs to
@@ -174,7 +185,8 @@ static bool is_foreign_name(const struct hf_guard *g, const char *name, const ch
 
 static int authorize_new_part(struct hf_guard *g, const char *name, const char *table)
 {
-    if (authorize_schema(g, table) != SQLITE_OK)
+    if (authorize_schema(g, table) != SQLITE_OK || protect_code(g, table) != SQLITE_OK ||
+        protect_code(g, name) != SQLITE_OK)
         return SQLITE_DENY;
     if (sqlite3_stricmp(name, "hf_commands") == 0)
         return refuse(g, "the name hf_commands is reserved");
@@ -365,7 +377,7 @@ static int authorize_write(struct hf_guard *g, int action, const char *table, co
         return refuse_temporary(g);
     if (!is_internal(table))
         g->seen |= HF_GUARD_ROWS;
-    return authorize_rows(g, table, HF_SQL_ACCESS_WRITE);
+    return protect_code(g, table) != SQLITE_OK ? SQLITE_DENY : authorize_rows(g, table, HF_SQL_ACCESS_WRITE);
 }
 
 /* The meaning of `first` and `second` depends on the action; see sqlite3_set_authorizer. */
@@ -420,7 +432,9 @@ static int authorize(void *data, int action, const char *first, const char *seco
         return authorize_new_part(g, first, second);
     case SQLITE_DROP_INDEX:
     case SQLITE_DROP_TRIGGER:
+        return authorize_schema(g, second);
     case SQLITE_ALTER_TABLE:
+        g->alters_code |= sqlite3_stricmp(second, HF_CALL_TABLE) == 0;
         return authorize_schema(g, second);
     case SQLITE_CREATE_TEMP_TABLE:
     case SQLITE_CREATE_TEMP_INDEX:
@@ -515,6 +529,7 @@ static void restrict_to(struct hf_guard *g, const struct hf_sql_rights *rights)
 void hf_guard_begin(struct hf_guard *g, const struct hf_sql_rights *rights, const struct hf_sql_limits *limits)
 {
     g->seen = 0;
+    g->may_change_code = g->alters_code = false;
     g->statistics = NULL;
     g->failure = SQLITE_OK;
     g->refusal[0] = '\0';
@@ -591,14 +606,19 @@ static int check_program(struct hf_guard *g, const char *sql)
     return rc;
 }
 
-/* SQLite does not pass the new name of ALTER TABLE RENAME to the authorizer. */
+/* SQLite does not pass the new name of ALTER TABLE RENAME to the authorizer. Renaming hf_code removes all functions, so
+ * it needs the permissions of a deployment. */
 static int check_new_name(struct hf_guard *g, const char *sql)
 {
     struct hf_buf name = {0};
     struct hf_ddl ddl;
     int rc = SQLITE_OK;
 
-    if (!hf_ddl_parse(hf_slice_str(sql), &ddl) || ddl.new_name.len == 0)
+    if (!hf_ddl_parse(hf_slice_str(sql), &ddl))
+        return rc;
+    if (g->alters_code && (ddl.new_name.len == 0 || !allows(g, "", HF_SQL_ACCESS_ALL)))
+        return protect_code(g, HF_CALL_TABLE);
+    if (ddl.new_name.len == 0)
         return rc;
     hf_ddl_unquote(ddl.new_name, &name);
     hf_buf_put_u8(&name, 0);
@@ -652,6 +672,11 @@ int hf_guard_extend(struct hf_guard *g, sqlite3 *db)
 void hf_guard_trust(struct hf_guard *g)
 {
     g->rights = NULL;
+}
+
+void hf_guard_allow_code(struct hf_guard *g)
+{
+    g->may_change_code = true;
 }
 
 unsigned hf_guard_seen(const struct hf_guard *g)

@@ -40,6 +40,8 @@ int hf_guard_check(struct hf_guard *g, sqlite3_stmt *stmt);
 int hf_guard_extend(struct hf_guard *g, sqlite3 *db);
 /* Likewise. Until the end of the statement, only its memory is restricted. */
 void hf_guard_trust(struct hf_guard *g);
+/* Lets the statement create and write hf_code, which is otherwise read-only. It must not be cached. */
+void hf_guard_allow_code(struct hf_guard *g);
 /* Ends the statement, whose result is rc. If the guard caused the failure, returns the code to report and sets *message
  * to a text that is valid until the next statement. Otherwise returns rc and sets *message to NULL. */
 int hf_guard_end(struct hf_guard *g, int rc, const char **message);

@@ -1,7 +1,7 @@
 # The SQLite extension also contains these.
 engine_plain_files = files('commands_table.c', 'format.c')
 engine_lib = static_library('hf_engine', engine_plain_files, files(
-    'alter.c', 'btree.c', 'budget.c', 'column.c', 'commands.c', 'comparisons.c',
+    'alter.c', 'btree.c', 'budget.c', 'call.c', 'code.c', 'column.c', 'commands.c', 'comparisons.c',
     'engine.c', 'erasure.c', 'foreign_keys.c',
     'functions.c', 'guard.c', 'guard_catalog.c', 'indexes.c', 'memory.c',
     'objects.c', 'objects_diff.c', 'optimize.c', 'overlay.c', 'patch.c', 'patch_added.c', 'patch_schema.c',

@@ -349,6 +349,7 @@ bool hf_engine_commit_patch(struct hf_engine *e, const struct hf_engine_caller *
     struct patching p = {.e = e, .result = out};
     bool is_ok = begin(&p, caller, commit->base, commit->n_parts) && patch_pages(&p, commit->diffs);
 
+    code_forget(&e->code);
     e->patch.n_parts = 0;
     e->patch.is_untaken = is_ok && add_commands(&p, commit->commands) && commit_pages(&p, commit->n_pages);
     return end(&p, e->patch.is_untaken);

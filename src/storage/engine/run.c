@@ -1,9 +1,9 @@
 /* run.c: runs the steps of a pipeline on an engine's connection, and writes their results. */
+#include "engine/run.h"
+
 #include "base/mem.h"
 #include "dialect/complaints.h"
-#include "engine/alter.h"
 #include "engine/commands.h"
-#include "engine/connection.h"
 #include "engine/guard.h"
 #include "engine/preempt.h"
 #include "engine/triggers.h"
@@ -16,22 +16,6 @@
 #define SMALL_RESULT      256u  /* granted to every step, so that COMMIT can follow a large result */
 #define DROPPED_BYTES_MAX (1u << 20)
 #define STEP_BYTES_MAX    (UINT64_C(2) << 30)
-
-struct run {
-    struct hf_engine *e;
-    unsigned flags;
-    struct hf_buf *out;
-    size_t results_start, step_start;
-    bool is_aborted; /* the server has rolled back the stream's transaction */
-    bool needs_writer;
-    bool is_whole_stream; /* the stream ends after one step, and has not set recursive_triggers */
-    const char *conflict; /* the message, if its reads were the reason */
-    bool is_conflict_new; /* no statement has failed for it, so the transaction can still end as one that only read */
-    /* The error of the current step; code is NULL if there is none. */
-    const char *code;
-    uint32_t extended_code;
-    struct hf_buf message;
-};
 
 /* ---- errors ------------------------------------------------------------------------------------------ */
 
@@ -53,7 +37,7 @@ const char *connection_code_name(int rc)
 }
 
 /* Sets the step's error, and returns a code that makes the callers stop. */
-static int refuse(struct run *r, const char *code, const char *message)
+int run_refuse(struct run *r, const char *code, const char *message)
 {
     r->code = code;
     r->extended_code = 0;
@@ -62,41 +46,41 @@ static int refuse(struct run *r, const char *code, const char *message)
     return SQLITE_ERROR;
 }
 
-static int fail(struct run *r, int rc, const char *message)
+int run_fail(struct run *r, int rc, const char *message)
 {
-    refuse(r, connection_code_name(rc), message);
+    run_refuse(r, connection_code_name(rc), message);
     r->extended_code = (uint32_t)rc;
     return rc;
 }
 
-static void fail_interrupted(struct run *r)
+void run_fail_interrupted(struct run *r)
 {
     if (r->e->interruption == INTERRUPTED_BY_CALLER) {
-        fail(r, SQLITE_INTERRUPT, "the statement was canceled");
+        run_fail(r, SQLITE_INTERRUPT, "the statement was canceled");
         return;
     }
     if (r->e->interruption == INTERRUPTED_BY_SPACE) {
-        r->e->vfs.error = fail(r, SQLITE_FULL, TEMP_NO_SPACE);
+        r->e->vfs.error = run_fail(r, SQLITE_FULL, TEMP_NO_SPACE);
         r->e->vfs.message = TEMP_NO_SPACE;
         r->e->vfs.lacks_space = true;
         return;
     }
-    fail(r, SQLITE_INTERRUPT, "the statement exceeded sql-statement-timeout");
+    run_fail(r, SQLITE_INTERRUPT, "the statement exceeded sql-statement-timeout");
     hf_buf_printf(&r->message, " (%" PRIu64 " ms)", r->e->caller.limits.statement_ms);
     if (r->e->budget.refusal == BUDGET_TIMED_OUT)
         hf_buf_printf(&r->message, " while it waited for other statements to release memory (sql-total-memory)");
 }
 
-static int fail_for_memory(struct run *r)
+int run_fail_for_memory(struct run *r)
 {
     const struct budget *budget = &r->e->budget;
 
     if (budget->refusal == BUDGET_TIMED_OUT) {
-        fail_interrupted(r);
+        run_fail_interrupted(r);
     } else if (budget->refusal == BUDGET_SHORT) {
-        fail(r, SQLITE_NOMEM, BUDGET_SHORT_TEXT);
+        run_fail(r, SQLITE_NOMEM, BUDGET_SHORT_TEXT);
     } else {
-        fail(r, SQLITE_NOMEM, "the statement and the results need more than ");
+        run_fail(r, SQLITE_NOMEM, "the statement and the results need more than ");
         hf_buf_printf(&r->message, "%" PRIu64 " bytes, the share of one request in sql-total-memory",
                       budget->large_bytes);
     }
@@ -112,15 +96,15 @@ static void fail_as_sqlite(struct run *r, int rc)
     if (r->code != NULL)
         return;
     if (e->vfs.message != NULL)
-        fail(r, e->vfs.error, e->vfs.message);
+        run_fail(r, e->vfs.error, e->vfs.message);
     else if (e->budget.refusal != BUDGET_NOT_REFUSED)
-        fail_for_memory(r);
+        run_fail_for_memory(r);
     else if ((rc & 0xff) == SQLITE_INTERRUPT && e->interruption != NOT_INTERRUPTED)
-        fail_interrupted(r);
+        run_fail_interrupted(r);
     else if ((extended & 0xff) == (rc & 0xff))
-        fail(r, extended, sqlite3_errmsg(e->db));
+        run_fail(r, extended, sqlite3_errmsg(e->db));
     else
-        fail(r, rc, sqlite3_errstr(rc));
+        run_fail(r, rc, sqlite3_errstr(rc));
     if (e->caller.no_space_code != NULL && e->vfs.message != NULL && e->vfs.message == e->caller.no_space)
         r->code = e->caller.no_space_code;
 }
@@ -146,15 +130,16 @@ static void end_result(struct run *r, uint64_t n_rows, int64_t changes, unsigned
                   flags | (is_autocommit(r) ? HF_RESULT_AUTOCOMMIT : 0));
 }
 
-static int check_room(struct run *r, size_t more)
+int run_check_room(struct run *r, size_t more)
 {
     uint64_t limit = r->e->caller.limits.result_bytes, end = (uint64_t)r->out->len + more;
 
     if (end - r->step_start <= SMALL_RESULT)
         return SQLITE_OK;
     if (end - r->results_start > limit || end - r->step_start >= STEP_BYTES_MAX)
-        return refuse(r, HF_SQL_RESPONSE_TOO_LARGE, "the results exceed sql-result-bytes; select fewer rows at a time");
-    return budget_set_results(&r->e->budget, end - r->results_start) ? SQLITE_OK : fail_for_memory(r);
+        return run_refuse(r, HF_SQL_RESPONSE_TOO_LARGE,
+                          "the results exceed sql-result-bytes; select fewer rows at a time");
+    return budget_set_results(&r->e->budget, end - r->results_start) ? SQLITE_OK : run_fail_for_memory(r);
 }
 
 /* Dropped rows are not charged to the budget, so their memory must be freed. */
@@ -182,7 +167,7 @@ static int put_columns(struct run *r, sqlite3_stmt *stmt)
     for (int i = 0, n = sqlite3_column_count(stmt); i < n && rc == SQLITE_OK; i++) {
         hf_result_column(r->out, r->step_start, text_or_empty(sqlite3_column_name(stmt, i)),
                          text_or_empty(sqlite3_column_decltype(stmt, i)));
-        rc = check_room(r, 0);
+        rc = run_check_room(r, 0);
     }
     return rc;
 }
@@ -206,7 +191,7 @@ static int put_row(struct run *r, sqlite3_stmt *stmt)
                 return SQLITE_NOMEM;
             value.bytes.len = (size_t)sqlite3_column_bytes(stmt, i);
         }
-        rc = check_room(r, value.bytes.len);
+        rc = run_check_room(r, value.bytes.len);
         if (rc != SQLITE_OK)
             return rc;
         hf_sql_value_put(r->out, &value);
@@ -216,22 +201,6 @@ static int put_row(struct run *r, sqlite3_stmt *stmt)
 
 /* ---- one statement ----------------------------------------------------------------------------------- */
 
-struct statement {
-    const struct hf_step *step;
-    struct hf_slice sql;  /* in a sequence: the rest of its text, followed by a zero byte */
-    struct hf_slice text; /* the same, before the statement was compiled */
-    enum statement_kind kind;
-    sqlite3_stmt *stmt;
-    bool is_cached, has_started, removes;
-    unsigned flags; /* of the result */
-    uint64_t n_rows;
-    int64_t changes;
-    bool alters_column;
-    struct alter alter;
-    char *analysis;              /* the plan of PRAGMA optimize */
-    struct hf_buf checked_table; /* the argument of PRAGMA integrity_check, with a zero byte */
-};
-
 static int compile_alter(struct run *r, struct statement *s)
 {
     int rc = alter_compile(r->e, &s->alter, &s->stmt);
@@ -240,7 +209,7 @@ static int compile_alter(struct run *r, struct statement *s)
         return rc;
     s->sql = s->alter.change.rest;
     if (s->step->kind != HF_STEP_SEQUENCE && statement_kind(s->sql) != STATEMENT_NONE)
-        return refuse(r, HF_SQL_MANY_STATEMENTS, "the SQL text contains more than one statement");
+        return run_refuse(r, HF_SQL_MANY_STATEMENTS, "the SQL text contains more than one statement");
     return SQLITE_OK;
 }
 
@@ -250,7 +219,7 @@ static int compile(struct run *r, struct statement *s)
     struct hf_engine *e = r->e;
     bool is_alone = s->step->kind != HF_STEP_SEQUENCE;
     /* An outdated statement is compiled again only when it runs. */
-    bool uses_cache = is_alone && s->step->kind != HF_STEP_DESCRIBE;
+    bool uses_cache = is_alone && s->step->kind != HF_STEP_DESCRIBE && !r->may_change_code;
     struct hf_slice whole = s->sql;
     const char *text = (const char *)whole.ptr, *tail;
     int rc;
@@ -260,7 +229,7 @@ static int compile(struct run *r, struct statement *s)
     if (s->is_cached)
         return SQLITE_OK;
     if (whole.len > INT_MAX)
-        return fail(r, SQLITE_TOOBIG, "statement too long");
+        return run_fail(r, SQLITE_TOOBIG, "statement too long");
     s->alters_column = s->kind == STATEMENT_OTHER && column_parse_change(whole, &s->alter.change);
     if (s->alters_column)
         return compile_alter(r, s);
@@ -270,9 +239,9 @@ static int compile(struct run *r, struct statement *s)
         return rc;
     s->sql = hf_slice(tail, whole.len - (size_t)(tail - text));
     if (s->stmt == NULL || (s->sql.len > 0 && *tail == '\0'))
-        return fail(r, SQLITE_ERROR, "the SQL text contains a zero byte");
+        return run_fail(r, SQLITE_ERROR, "the SQL text contains a zero byte");
     if (is_alone && statement_kind(s->sql) != STATEMENT_NONE)
-        return refuse(r, HF_SQL_MANY_STATEMENTS, "the SQL text contains more than one statement");
+        return run_refuse(r, HF_SQL_MANY_STATEMENTS, "the SQL text contains more than one statement");
     s->is_cached = uses_cache && statement_keep(&e->cache, whole, s->kind, s->stmt);
     return SQLITE_OK;
 }
@@ -283,7 +252,7 @@ static int describe(struct run *r, const struct statement *s)
 
     for (int i = 1, n = sqlite3_bind_parameter_count(s->stmt); i <= n && rc == SQLITE_OK; i++) {
         hf_result_parameter(r->out, r->step_start, text_or_empty(sqlite3_bind_parameter_name(s->stmt, i)));
-        rc = check_room(r, 0);
+        rc = run_check_room(r, 0);
     }
     return rc;
 }
@@ -348,7 +317,9 @@ static int step_to_end(struct run *r, struct statement *s)
     while (rc == SQLITE_ROW && put == SQLITE_OK) {
         if (has_rows && !is_needless_complaint(s)) {
             put = s->checked_table.len != 0 ? put_check_row(r, s) : put_row(r, s->stmt);
-            s->n_rows++;
+            has_rows = ++s->n_rows != s->rows_max;
+            if (!has_rows && (s->flags & HF_RESULT_READONLY) != 0)
+                return put;
         }
         if (put == SQLITE_OK)
             rc = reports_malformed_tree(s) ? SQLITE_DONE : sqlite3_step(s->stmt);
@@ -372,31 +343,42 @@ static int ask_for_vacuum(struct run *r, struct statement *s)
     struct hf_engine *e = r->e;
 
     if (e->caller.is_nested)
-        return fail(r, SQLITE_ERROR, "VACUUM is not allowed inside MULTI, HF.TXN, HF.ONCE or HF.FENCED");
+        return run_fail(r, SQLITE_ERROR, "VACUUM is not allowed inside MULTI, HF.TXN, HF.ONCE or HF.FENCED");
     if (hf_engine_in_transaction(e))
-        return fail(r, SQLITE_ERROR, "cannot VACUUM from within a transaction");
+        return run_fail(r, SQLITE_ERROR, "cannot VACUUM from within a transaction");
     s->has_started = e->wants_vacuum = true;
     return SQLITE_OK;
+}
+
+int run_check_write(struct run *r)
+{
+    if ((r->flags & HF_PIPELINE_READ_ONLY) != 0 || r->e->is_read_transaction)
+        return run_fail(r, SQLITE_READONLY, "attempt to write in a read-only query or transaction");
+    if (r->read_only_function != NULL) {
+        run_fail(r, SQLITE_AUTH, "no permission to write through ");
+        hf_buf_printf(&r->message, "\"%s\"", r->read_only_function);
+        return SQLITE_AUTH;
+    }
+    if (r->e->config.is_writer)
+        return SQLITE_OK;
+    r->needs_writer = true;
+    return run_fail(r, SQLITE_READONLY, sqlite3_errstr(SQLITE_READONLY));
 }
 
 static int execute(struct run *r, struct statement *s)
 {
     struct hf_engine *e = r->e;
     bool writes = (s->flags & (HF_RESULT_READONLY | HF_RESULT_EXPLAIN)) == 0;
-    int rc;
+    int rc = writes ? run_check_write(r) : SQLITE_OK;
 
-    if (writes && ((r->flags & HF_PIPELINE_READ_ONLY) != 0 || e->is_read_transaction))
-        return fail(r, SQLITE_READONLY, "attempt to write in a read-only query or transaction");
-    if (writes && !e->config.is_writer) {
-        r->needs_writer = true;
-        return SQLITE_READONLY;
-    }
+    if (rc != SQLITE_OK)
+        return rc;
     e->reads.now.is_recording &= !writes;
     if (writes && s->kind == STATEMENT_OTHER &&
         e->open_summary.bytes.len + e->committed_summary.bytes.len > HF_SUMMARY_BYTES_MAX)
-        return fail(r, SQLITE_TOOBIG, "the statements that change the schema exceed 64 MiB; split the work");
+        return run_fail(r, SQLITE_TOOBIG, "the statements that change the schema exceed 64 MiB; split the work");
     rc = statement_bind(s->stmt, s->step->args, &r->message);
-    if (rc == SQLITE_OK && (r->flags & HF_PIPELINE_UNTYPED) && e->caller.has_number_level &&
+    if (rc == SQLITE_OK && (r->flags & HF_PIPELINE_UNTYPED) && e->caller.has_number_level && r->call == NULL &&
         !(s->flags & HF_RESULT_EXPLAIN)) /* the schema of an open transaction may be rolled back */
         rc = statement_check_words(s->is_cached && !hf_engine_in_transaction(e) ? &e->cache : NULL, s->stmt,
                                    s->step->args, &r->message);
@@ -455,6 +437,8 @@ static void compile_and_execute(void *data)
     struct hf_engine *e = a->r->e;
 
     hf_guard_begin(e->guard, &e->caller.rights, &e->caller.limits); /* it may connect virtual tables */
+    if (a->r->may_change_code)
+        hf_guard_allow_code(e->guard);
     e->is_timed = true;
     e->heap.budget = &e->budget;
     s->text = s->sql;
@@ -499,7 +483,7 @@ static void end_statement(struct run *r, const struct statement *s, int rc)
 
     if (rc != SQLITE_OK && r->code == NULL) {
         if (s->alter.message.len != 0)
-            fail(r, rc, (const char *)s->alter.message.data);
+            run_fail(r, rc, (const char *)s->alter.message.data);
         else
             fail_as_sqlite(r, rc);
         if ((r->extended_code & 0xff) == SQLITE_ERROR)
@@ -518,11 +502,11 @@ static void end_statement(struct run *r, const struct statement *s, int rc)
         fail_as_sqlite(r, rc);
     reported = hf_guard_end(e->guard, rc, &message);
     if (message != NULL && r->code != NULL)
-        fail(r, reported, message);
+        run_fail(r, reported, message);
     if (connection_is_stuck(e) || e->vfs.has_relocated || has_met_malformed_page(r) || has_leaked_lock(e) ||
         is_half_done) {
         if (r->code == NULL && hf_engine_in_transaction(e))
-            fail_interrupted(r);
+            run_fail_interrupted(r);
         connection_end(e);
     } else if (r->code != NULL && spoils_transaction(e, s, rc)) {
         hf_engine_rollback(e);
@@ -539,7 +523,7 @@ static void run_guarded(struct run *r, struct statement *s)
     find_checked_table(s);
     if (s->checked_table.len != 0 && e->caller.may_check)
         e->deadline_ms = connection_scan_deadline(e);
-    else if (e->config.monotonic_ms != NULL)
+    else if (e->config.monotonic_ms != NULL && r->call == NULL)
         e->deadline_ms = e->config.monotonic_ms(e->config.data) + e->caller.limits.statement_ms;
     e->has_called_interrupt = e->has_begun_commit = false;
     has_returned = preempt_run(compile_and_execute, &attempt, connection_is_overdue, e);
@@ -550,12 +534,49 @@ static void run_guarded(struct run *r, struct statement *s)
         end_statement(r, s, attempt.rc);
     } else {
         connection_abandon(e);
-        fail_interrupted(r);
+        run_fail_interrupted(r);
     }
     if (s->alters_column)
         alter_end(e, &s->alter);
     hf_buf_free(&s->checked_table);
     budget_end_statement(&e->budget, r->out->len - r->results_start);
+}
+
+bool run_inner(struct run *r, const struct hf_step *step, uint64_t rows_max, struct hf_step_result *result)
+{
+    struct hf_engine *e = r->e;
+    struct statement s = {.step = step,
+                          .sql = step->sql,
+                          .kind = statement_kind(step->sql),
+                          .removes = statement_removes(step->sql),
+                          .rows_max = rows_max};
+    size_t call_start = r->step_start;
+    int rc = e->db == NULL ? connection_enter(e) : SQLITE_OK;
+    bool has_written;
+
+    begin_step(r);
+    if (rc != SQLITE_OK || (rc = indexes_before_statement(e, false)) != SQLITE_OK)
+        fail_as_sqlite(r, rc);
+    else if (e->interruption != NOT_INTERRUPTED)
+        run_fail_interrupted(r);
+    else
+        run_guarded(r, &s);
+    has_written = s.has_started && (s.flags & HF_RESULT_READONLY) == 0;
+    if (has_written)
+        r->call->flags = 0;
+    r->call->changes += s.changes;
+    indexes_after_statement(e, s.kind, has_written);
+    r->needs_writer |= e->vfs.has_hit_bar && !e->config.is_writer;
+    if (r->code == NULL) {
+        struct hf_reader in;
+
+        end_result(r, s.n_rows, s.changes, s.flags);
+        in = hf_reader(hf_slice(r->out->data + r->step_start, r->out->len - r->step_start));
+        (void)hf_result_next(&in, result);
+    }
+    r->out->len = r->step_start;
+    r->step_start = call_start;
+    return r->code == NULL;
 }
 
 /* For statements that may change the schema. */
@@ -566,7 +587,7 @@ static void run_watched(struct run *r, struct statement *s)
     int rc = triggers_foresee(e, s->sql, &events);
 
     if (rc == SQLITE_TOOBIG)
-        fail(r, rc, "the transaction creates, drops or renames too many tables and triggers; split the work");
+        run_fail(r, rc, "the transaction creates, drops or renames too many tables and triggers; split the work");
     if (rc == SQLITE_OK)
         run_guarded(r, s);
     if (rc == SQLITE_OK && r->code == NULL)
@@ -584,11 +605,11 @@ static void take_legacy_alter(struct run *r, const struct statement *s)
 
     sqlite3_db_config(r->e->db, SQLITE_DBCONFIG_LEGACY_ALTER_TABLE, -1, &is_on);
     if (is_on && !r->e->caller.has_rebuild_level)
-        fail(r, SQLITE_AUTH, "PRAGMA legacy_alter_table needs feature level 9: finalize the upgrade first");
+        run_fail(r, SQLITE_AUTH, "PRAGMA legacy_alter_table needs feature level 9: finalize the upgrade first");
     else if (is_on && !r->e->stream.has_legacy_alter && r->is_whole_stream && s->step->kind == HF_STEP_EXECUTE)
-        fail(r, SQLITE_AUTH,
-             "PRAGMA legacy_alter_table would have no effect, because its stream ends with it; send it in the "
-             "transaction");
+        run_fail(r, SQLITE_AUTH,
+                 "PRAGMA legacy_alter_table would have no effect, because its stream ends with it; send it in the "
+                 "transaction");
     else
         r->e->stream.has_legacy_alter = is_on != 0;
 }
@@ -613,7 +634,7 @@ static void after_pragma(struct run *r, const struct statement *s)
         int rc;
 
         if (refusal != NULL)
-            fail(r, SQLITE_AUTH, refusal);
+            run_fail(r, SQLITE_AUTH, refusal);
         e->recursion = HF_SQL_RECURSION_DEFAULT;
         if ((rc = triggers_set_recursion(e)) != SQLITE_OK) {
             fail_as_sqlite(r, rc);
@@ -648,15 +669,15 @@ static void run_aborted(struct run *r, struct statement *s)
     } else if (r->conflict != NULL) {
         r->is_aborted = s->kind != STATEMENT_COMMIT;
         r->e->has_conflict |= r->is_conflict_new;
-        fail(r, SQLITE_BUSY_SNAPSHOT, r->conflict);
+        run_fail(r, SQLITE_BUSY_SNAPSHOT, r->conflict);
     } else if (r->e->caller.timeout != NULL) {
         r->is_aborted = s->kind != STATEMENT_COMMIT;
-        refuse(r, HF_SQL_TRANSACTION_TIMEOUT, r->e->caller.timeout);
+        run_refuse(r, HF_SQL_TRANSACTION_TIMEOUT, r->e->caller.timeout);
     } else if (s->kind == STATEMENT_COMMIT) {
         r->is_aborted = false;
-        refuse(r, HF_SQL_TRANSACTION_ABORTED, "cannot commit: the transaction was rolled back");
+        run_refuse(r, HF_SQL_TRANSACTION_ABORTED, "cannot commit: the transaction was rolled back");
     } else {
-        refuse(r, HF_SQL_TRANSACTION_ABORTED, "the transaction was rolled back; statements fail until ROLLBACK");
+        run_refuse(r, HF_SQL_TRANSACTION_ABORTED, "the transaction was rolled back; statements fail until ROLLBACK");
     }
     r->is_conflict_new = false;
     if (!r->is_aborted)
@@ -676,11 +697,16 @@ static void summarize(const struct run *r, const struct statement *s, struct hf_
         return;
     if (s->step->kind == HF_STEP_SEQUENCE)
         sql.len -= s->sql.len;
-    if (writes && (r->code == NULL || s->changes != 0))
+    if (s->kind == STATEMENT_CALL)
+        hf_summary_add_call(&e->open_summary, hf_buf_slice(&e->call_summary));
+    else if (writes && (r->code == NULL || s->changes != 0))
         hf_summary_add(&e->open_summary, sql);
-    if (!hf_engine_in_transaction(e) &&
-        (r->code == NULL ? s->kind != STATEMENT_ROLLBACK : e->has_begun_commit && e->vfs.message == NULL))
+    if (hf_engine_in_transaction(e))
+        return;
+    if (r->code == NULL ? s->kind != STATEMENT_ROLLBACK : e->has_begun_commit && e->vfs.message == NULL)
         hf_summary_move(&e->committed_summary, &e->open_summary);
+    else
+        hf_summary_move_undone_calls(&e->committed_summary, &e->open_summary);
 }
 
 /* `sql` is as for summarize. */
@@ -711,6 +737,9 @@ static void run_statement(struct run *r, struct statement *s)
     if (rc == SQLITE_OK)
         rc = indexes_before_statement(e, s->removes && s->kind == STATEMENT_OTHER);
     e->vfs.may_add_data &= was_open;
+    if (s->kind == STATEMENT_OTHER || e->code.may_roll_back) /* the former may rename hf_code */
+        code_forget(&e->code);
+    e->code.may_roll_back &= was_open;
     if (!was_open || s->kind == STATEMENT_ROLLBACK)
         temp_end_transaction(&e->space);
     if (e->interruption != INTERRUPTED_BY_CALLER)
@@ -718,19 +747,21 @@ static void run_statement(struct run *r, struct statement *s)
     if (rc != SQLITE_OK)
         fail_as_sqlite(r, rc);
     else if (connection_must_stop(e))
-        fail_interrupted(r);
+        run_fail_interrupted(r);
     else if (s->kind == STATEMENT_NONE)
-        refuse(r, HF_SQL_NO_STATEMENT, "the SQL text contains no statement");
+        run_refuse(r, HF_SQL_NO_STATEMENT, "the SQL text contains no statement");
     else if (runs && r->is_aborted)
         run_aborted(r, s);
     else if (runs && e->caller.is_nested && statement_controls_transaction(s->kind))
-        fail(r, SQLITE_ERROR, "transaction statements are not allowed inside MULTI, HF.TXN, HF.ONCE or HF.FENCED");
+        run_fail(r, SQLITE_ERROR, "transaction statements are not allowed inside MULTI, HF.TXN, HF.ONCE or HF.FENCED");
+    else if (s->kind == STATEMENT_CALL)
+        call_run(r, s);
     else if (s->kind == STATEMENT_VACUUM_INTO)
-        fail(r, SQLITE_ERROR, "VACUUM INTO is not supported; holdfast export --sqlite copies the database");
+        run_fail(r, SQLITE_ERROR, "VACUUM INTO is not supported; holdfast export --sqlite copies the database");
     else if (runs && s->kind == STATEMENT_OTHER && !keeps_rows && foreign_keys_would_cascade(e, sql))
-        fail(r, SQLITE_CONSTRAINT_FOREIGNKEY,
-             "DROP TABLE would delete or change the rows that refer to the table; to keep them, send PRAGMA "
-             "foreign_keys = OFF before the transaction, or else delete the table's rows first");
+        run_fail(r, SQLITE_CONSTRAINT_FOREIGNKEY,
+                 "DROP TABLE would delete or change the rows that refer to the table; to keep them, send PRAGMA "
+                 "foreign_keys = OFF before the transaction, or else delete the table's rows first");
     else if (runs && s->kind == STATEMENT_OTHER && e->config.is_writer && e->caller.notes_schema)
         run_watched(r, s);
     else

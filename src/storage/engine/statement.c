@@ -40,7 +40,7 @@ enum statement_kind statement_kind(struct hf_slice sql)
         {"values", STATEMENT_DATA},       {"begin", STATEMENT_BEGIN},       {"commit", STATEMENT_COMMIT},
         {"end", STATEMENT_COMMIT},        {"rollback", STATEMENT_ROLLBACK}, {"savepoint", STATEMENT_SAVEPOINT},
         {"release", STATEMENT_SAVEPOINT}, {"pragma", STATEMENT_PRAGMA},     {"explain", STATEMENT_PRAGMA},
-        {"vacuum", STATEMENT_VACUUM},     {"analyze", STATEMENT_ANALYZE},
+        {"vacuum", STATEMENT_VACUUM},     {"analyze", STATEMENT_ANALYZE},   {"call", STATEMENT_CALL},
     };
     struct hf_slice word = hf_sql_verb(&sql);
 
