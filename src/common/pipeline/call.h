@@ -6,7 +6,8 @@
 #include "base/hash.h"
 #include "pipeline/pipeline.h"
 
-#define HF_CALL_DEPLOY "hf_deploy" /* the built-in function that appends a version to HF_CALL_TABLE */
+#define HF_CALL_DEPLOY "hf_deploy"    /* the built-in function that appends a version to HF_CALL_TABLE */
+#define HF_CALL_LIST   "hf_functions" /* the built-in function that lists those which the user may call */
 #define HF_CALL_TABLE  "hf_code"
 
 #define HF_CALL_NAME_MAX          64u
@@ -58,6 +59,7 @@ struct hf_call {
     /* Queues a row of hf_commands. *result is set after a failure. */
     enum hf_call_step (*queue)(struct hf_call *call, const struct hf_slice *words, size_t n,
                                struct hf_step_result *result);
+    bool (*may_call)(struct hf_call *call, const char *function); /* for HF_CALL_LIST */
     /* The other three return false like HF_CALL_STEP_FATAL. This one must be polled about every 20 microseconds. */
     bool (*may_go_on)(struct hf_call *call);
     bool (*may_use_memory)(struct hf_call *call, uint64_t heap_bytes);

@@ -2,6 +2,7 @@
  * refusal. They contain the kind of statement and the names of objects, but never its text or its values. */
 #include "client/internal.h"
 
+#include "pipeline/call.h"
 #include "pipeline/ddl.h"
 #include "pipeline/pipeline.h"
 #include "sql/pages.h"
@@ -50,25 +51,35 @@ static void audit_change(struct hf_audit_event e, const struct hf_ddl *ddl)
     hf_buf_free(&names);
 }
 
+/* A deployment counts as a change of the schema, because it needs the same permissions. */
+static void audit_statement(struct hf_audit_event e, struct hf_slice sql)
+{
+    struct hf_call_text call;
+    struct hf_ddl ddl;
+
+    if (hf_ddl_parse(sql, &ddl))
+        audit_change(e, &ddl);
+    else if (hf_is_call(sql) && hf_call_parse(sql, &call) == NULL && hf_slice_is(call.name, HF_CALL_DEPLOY))
+        audit_change(e, &(struct hf_ddl){.verb = "deploy", .kind = "code", .name = hf_slice_str(HF_CALL_TABLE)});
+}
+
 static void audit_step(struct hf_audit_event e, const struct hf_step *step, struct hf_slice message)
 {
     struct hf_slice sql = step->sql;
-    struct hf_ddl ddl;
 
     if (hf_slice_is(e.error, REFUSED) && message.len != 0) {
         audit_refusal(&e, message);
         if (step->kind != HF_STEP_SEQUENCE)
             return;
     }
-    if (step->kind == HF_STEP_EXECUTE && hf_ddl_parse(sql, &ddl))
-        audit_change(e, &ddl);
+    if (step->kind == HF_STEP_EXECUTE)
+        audit_statement(e, sql);
     if (step->kind != HF_STEP_SEQUENCE)
         return;
     if (e.error.len != 0) /* the statements before the one that failed have taken effect */
         e.error = hf_slice_str(HF_SQL_UNKNOWN);
     for (; sql.len != 0; sql = hf_ddl_skip(sql))
-        if (hf_ddl_parse(sql, &ddl))
-            audit_change(e, &ddl);
+        audit_statement(e, sql);
 }
 
 /* The reply of SQL.PAGES COMMIT reports whether the schema has changed. Without a result, it may have. */

@@ -170,6 +170,36 @@ bool program_load(struct machine *m, const struct script_code *code)
     return run_protected(m, load, code);
 }
 
+/* Returns the rows of HF_CALL_LIST, in the order of the source. */
+static int list_functions(lua_State *L)
+{
+    static const char sorter[] = "table.sort(..., function(a, b) return a.line < b.line end)";
+    struct hf_call *call = program_run_of(machine_of(L))->call;
+    int n = 0;
+    lua_Debug at;
+
+    lua_settop(L, 0);
+    lua_newtable(L);
+    lua_getfield(L, LUA_REGISTRYINDEX, "functions");
+    for (lua_pushnil(L); lua_next(L, 2) != 0 && lua_getinfo(L, ">S", &at);) {
+        if (!call->may_call(call, lua_tostring(L, 3)))
+            continue;
+        lua_newtable(L);
+        lua_pushvalue(L, 3);
+        lua_setfield(L, -2, "name");
+        lua_pushinteger(L, at.linedefined);
+        lua_setfield(L, -2, "line");
+        lua_rawseti(L, 1, ++n);
+    }
+    lua_pushliteral(L, "=list"); /* the parser does not hold on to it */
+    if (luaL_loadbuffer(L, sorter, sizeof sorter - 1, "=list") != 0)
+        return lua_error(L);
+    lua_pushvalue(L, 1);
+    lua_call(L, 1, 0);
+    lua_settop(L, 1);
+    return 1;
+}
+
 static int call_function(lua_State *L)
 {
     struct hf_call *call = program_run_of(machine_of(L))->call;
@@ -179,8 +209,12 @@ static int call_function(lua_State *L)
 
     program_find(L, call->function);
     call->has_function = !lua_isnil(L, -1);
-    if (!call->has_function)
+    if (!call->has_function && strcmp(call->function, HF_CALL_LIST) != 0)
         return luaL_error(L, "no such function");
+    if (!call->has_function) {
+        lua_pop(L, 1);
+        lua_pushcfunction(L, list_functions);
+    }
     while (hf_sql_arg_next(&in, &name, &value)) {
         luaL_checkstack(L, LUA_MINSTACK, "too many arguments");
         push_sql_value(L, &value);

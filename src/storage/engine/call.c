@@ -16,11 +16,12 @@
 struct call {
     struct hf_call call;
     struct run *r;
+    struct hf_sql_rights rights; /* of the user; the statements have all */
     struct hf_call_text text;
     char function[HF_CALL_NAME_MAX + 1];
     struct hf_buf args;
     int64_t version;
-    bool is_deployment, may_queue;
+    bool is_deployment, is_list, may_queue;
 };
 
 static struct call *call_of(struct hf_call *call)
@@ -89,6 +90,17 @@ static enum hf_call_step on_command(struct hf_call *call, const struct hf_slice 
     return end_step(r, result);
 }
 
+static bool allows(const struct call *c, const char *function, enum hf_sql_access access)
+{
+    return c->rights.allows == NULL || c->rights.allows(&c->rights, function, access);
+}
+
+static bool may_call(struct hf_call *call, const char *function)
+{
+    return allows(call_of(call), function, HF_SQL_ACCESS_READING_CALL) ||
+           allows(call_of(call), function, HF_SQL_ACCESS_WRITING_CALL);
+}
+
 static bool may_go_on(struct hf_call *call)
 {
     struct run *r = call_of(call)->r;
@@ -137,6 +149,7 @@ static bool parse(struct call *c, struct statement *s)
     else
         s->sql = c->text.rest;
     c->is_deployment = strcmp(c->function, HF_CALL_DEPLOY) == 0;
+    c->is_list = strcmp(c->function, HF_CALL_LIST) == 0;
     return c->r->code == NULL;
 }
 
@@ -184,20 +197,18 @@ static bool evaluate_arguments(struct call *c, const struct hf_step *step)
 }
 
 /* The messages have the form of the guard's, from which the audit log takes the name. */
-static bool admit(struct call *c, const struct hf_sql_rights *rights)
+static bool admit(struct call *c)
 {
     struct run *r = c->r;
 
     if (r->e->open_summary.bytes.len + r->e->committed_summary.bytes.len > HF_SUMMARY_BYTES_MAX) {
         run_fail(r, SQLITE_TOOBIG, "the history of the transaction's calls exceeds 64 MiB; split the work");
-    } else if (rights->allows == NULL) {
-        return true;
     } else if (c->is_deployment) {
-        if (!rights->allows(rights, "", HF_SQL_ACCESS_ALL))
+        if (!allows(c, "", HF_SQL_ACCESS_ALL))
             run_fail(r, SQLITE_AUTH, "no access to all tables and the whole schema to call \"" HF_CALL_DEPLOY "\"");
-    } else if (!rights->allows(rights, c->function, HF_SQL_ACCESS_WRITING_CALL)) {
+    } else if (!c->is_list && !allows(c, c->function, HF_SQL_ACCESS_WRITING_CALL)) {
         r->read_only_function = c->function;
-        if (!rights->allows(rights, c->function, HF_SQL_ACCESS_READING_CALL)) {
+        if (!allows(c, c->function, HF_SQL_ACCESS_READING_CALL)) {
             run_fail(r, SQLITE_AUTH, "no permission to call ");
             hf_buf_printf(&r->message, "\"%s\"", c->function);
         }
@@ -260,7 +271,7 @@ static void call_current_version(struct call *c)
     c->version = code->version;
     if (code->version != 0)
         interpret(c, hf_buf_slice(&code->source), code->hash);
-    else
+    else if (!c->is_list)
         run_refuse(c->r, HF_SQL_FUNCTION_ERROR, "no such function: no code has been deployed to this database");
 }
 
@@ -354,19 +365,20 @@ static void transact(struct call *c, struct statement *s)
 void call_run(struct run *r, struct statement *s)
 {
     struct hf_engine *e = r->e;
-    const struct hf_sql_rights rights = e->caller.rights;
     struct call c = {.call = {.user = e->caller.user_name,
                               .database = e->caller.database,
                               .now_ms = e->caller.wall_ms,
-                              .steps_max = hf_sql_call_steps(&e->caller.limits, rights.max_steps),
+                              .steps_max = hf_sql_call_steps(&e->caller.limits, e->caller.rights.max_steps),
                               .run = on_statement,
                               .queue = on_command,
+                              .may_call = may_call,
                               .may_go_on = may_go_on,
                               .may_use_memory = may_use_memory,
                               .may_return = may_return,
                               .out = s->step->kind == HF_STEP_EXECUTE && !s->step->omits_rows ? r->out : NULL,
                               .start = r->step_start},
-                     .r = r};
+                     .r = r,
+                     .rights = e->caller.rights};
 
     if (!parse(&c, s))
         return;
@@ -376,11 +388,11 @@ void call_run(struct run *r, struct statement *s)
     s->flags = s->step->kind != HF_STEP_DESCRIBE ? HF_RESULT_READONLY : 0;
     r->call = s;
     s->has_started = evaluate_arguments(&c, s->step) && s->step->kind != HF_STEP_DESCRIBE;
-    if (s->has_started && admit(&c, &rights))
+    if (s->has_started && admit(&c))
         transact(&c, s);
     r->call = NULL;
     r->read_only_function = NULL;
-    e->caller.rights = rights;
+    e->caller.rights = c.rights;
     if (s->has_started && e->config.is_writer)
         hf_summary_describe_call(&e->call_summary, c.text.name, c.call.args, c.version, r->code,
                                  hf_buf_slice(&r->message));

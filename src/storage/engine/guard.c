@@ -77,8 +77,7 @@ static int protect_code(struct hf_guard *g, const char *name)
 {
     if (g->may_change_code || sqlite3_stricmp(name, HF_CALL_TABLE) != 0)
         return SQLITE_OK;
-    return refuse(g,
-                  "the table " HF_CALL_TABLE " is reserved for functions, and only CALL " HF_CALL_DEPLOY " changes it");
+    return refuse(g, "only CALL " HF_CALL_DEPLOY " may create or change the table \"" HF_CALL_TABLE "\"");
 }
 
 /* The schema, counters and statistics are visible to all users, except for the samples of rows in sqlite_stat4. */
