@@ -19,6 +19,7 @@ fuzz_targets = {
     'objects': [data_lib.extract_objects('backup_file.c'), tool_lib.extract_objects('errors.c', 'new_file.c', 'progress.c')]},
   'batch': {'deps': [batch_dep]},
   'btree': {'deps': [engine_dep]},
+  'call': {'deps': [engine_dep, script_dep]},
   'catalog': {'deps': [store_dep]},
   'codec': {'deps': [consensus_dep, entry_dep, raft_dep]},
   'column': {'deps': [engine_dep]},
