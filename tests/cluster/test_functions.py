@@ -174,7 +174,7 @@ return app"""
         assert error_of(conn, "SQL.EXEC", "CALL absent()") == "FUNCTION_ERROR absent v2: no such function"
         assert rows(conn, "SELECT count(*) FROM moves") == [[0]]
         for source, error in {"\n\nx = = 1": " line 3: unexpected symbol",
-                              "\nfunction global() end": " line 2: Attempt to modify",
+                              "\nfunction global() end": " line 2: cannot create the global 'global'",
                               "local x": ": the program must return a table",
                               "sql.exec('DELETE FROM accounts')": " line 1: this can be used only inside a function",
                               "return {a = type, A = type}": ": the names of two functions differ only in case",
@@ -261,12 +261,13 @@ def test_calls_that_only_read_stay_on_their_node():
             stream.sql("ROLLBACK" if is_changed else "COMMIT")
         stream.call(CLOSE)
         assert balances(conn) == [[b"b", 3], [b"a", 97]]
-        conn.call("HF.CONSISTENCY", "eventual")
-        leader.pause()
-        try:
-            assert balances(conn) == [[b"b", 3], [b"a", 97]]
-        finally:
-            leader.resume()
+
+        c.settle()
+        writes = leader.counter("sql_writes_total")
+        stream.call(execute("BEGIN TRANSACTION READONLY"), execute("CALL balances()"), execute("COMMIT"))
+        assert balances(conn) and leader.counter("sql_writes_total") == writes
+        stream.sql("CALL balances()")
+        assert leader.counter("sql_writes_total") == writes + 1
 
 
 def test_code_changes_with_its_transaction():

@@ -1,6 +1,7 @@
 /* summary.c: see summary.h. */
 #include "pipeline/summary.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "pipeline/ddl.h"
@@ -210,15 +211,41 @@ void hf_summary_add_call(struct hf_summary *s, struct hf_slice text)
     add_item(s, (struct hf_summary_item){1, text});
 }
 
-/* Returns the length of the text before the outcome, which begins with the first arrow outside the literals. */
-static size_t find_outcome(struct hf_slice text)
+/* The outcome begins with the first arrow outside the literals. */
+static bool is_accepted_call(struct hf_slice text)
 {
-    struct hf_slice rest = text, token;
+    struct hf_slice token;
 
+    if (!hf_has_prefix_str(text, HF_SUMMARY_CALL))
+        return false;
     do
-        token = hf_sql_token(&rest);
+        token = hf_sql_token(&text);
     while (token.len != 0 && token.ptr[0] != '>');
-    return text.len - rest.len - strlen(" ->");
+    return hf_slice_eq(text, hf_slice_str(" OK"));
+}
+
+/* Changes the outcome of the accepted calls from this offset on. */
+static void undo_calls(struct hf_summary *s, size_t offset)
+{
+    struct hf_summary_item item;
+    struct hf_buf tail = {0};
+
+    if (offset >= s->bytes.len)
+        return;
+    hf_buf_put(&tail, s->bytes.data + offset, s->bytes.len - offset);
+    s->bytes.len = offset;
+    for (struct hf_reader in = hf_reader(hf_buf_slice(&tail)); hf_summary_next(&in, &item);) {
+        if (is_accepted_call(item.text)) {
+            s->text.len = 0;
+            hf_buf_put(&s->text, item.text.ptr, item.text.len - strlen(HF_SUMMARY_CALL_OK));
+            hf_buf_put(&s->text, HF_SUMMARY_CALL_UNDONE, strlen(HF_SUMMARY_CALL_UNDONE));
+            item.text = hf_buf_slice(&s->text);
+        }
+        s->last = s->bytes.len;
+        hf_buf_put_u64(&s->bytes, item.count);
+        hf_buf_put_slice(&s->bytes, item.text);
+    }
+    hf_buf_free(&tail);
 }
 
 void hf_summary_move_undone_calls(struct hf_summary *s, struct hf_summary *from)
@@ -226,28 +253,52 @@ void hf_summary_move_undone_calls(struct hf_summary *s, struct hf_summary *from)
     struct hf_reader items = hf_reader(hf_slice(NULL, 0));
     struct hf_summary_item item;
 
+    undo_calls(from, 1);
     (void)hf_summary_open(hf_buf_slice(&from->bytes), &items);
-    while (hf_summary_next(&items, &item)) {
-        size_t len;
-
-        if (!hf_has_prefix_str(item.text, HF_SUMMARY_CALL))
-            continue;
-        len = find_outcome(item.text);
-        if (hf_slice_eq(hf_slice(item.text.ptr + len, item.text.len - len), hf_slice_str(HF_SUMMARY_CALL_OK))) {
-            s->text.len = 0;
-            hf_buf_put(&s->text, item.text.ptr, len);
-            hf_buf_put(&s->text, HF_SUMMARY_CALL_UNDONE, strlen(HF_SUMMARY_CALL_UNDONE));
-            item.text = hf_buf_slice(&s->text);
-        }
-        add_item(s, item);
-    }
+    while (hf_summary_next(&items, &item))
+        if (hf_has_prefix_str(item.text, HF_SUMMARY_CALL))
+            add_item(s, item);
     hf_summary_clear(from);
+}
+
+/* The name is the last token. */
+static uint64_t hash_savepoint(struct hf_slice sql, struct hf_buf *scratch)
+{
+    struct hf_slice name = hf_sql_verb(&sql);
+
+    for (struct hf_slice token; (token = hf_sql_token(&sql)).len != 0 && token.ptr[0] != ';';)
+        name = token;
+    scratch->len = 0;
+    hf_ddl_unquote(name, scratch);
+    for (size_t i = 0; i < scratch->len; i++)
+        scratch->data[i] |= scratch->data[i] >= 'A' && scratch->data[i] <= 'Z' ? 0x20 : 0;
+    return hf_hash64(scratch->data, scratch->len, 0);
+}
+
+void hf_summary_add_savepoint(struct hf_summary *s, struct hf_slice sql)
+{
+    struct hf_buf *stack = &s->savepoints;
+    struct hf_slice rest = sql, verb = hf_sql_verb(&rest);
+    uint64_t name = hash_savepoint(sql, &s->text);
+
+    for (bool is_found = hf_slice_is(verb, "savepoint"); !is_found && stack->len != 0;) {
+        stack->len -= 2 * sizeof(uint64_t);
+        is_found = hf_load_u64(stack->data + stack->len) == name;
+        if (is_found && hf_slice_is(verb, "rollback"))
+            undo_calls(s, hf_load_u64(stack->data + stack->len + sizeof(uint64_t)));
+    }
+    hf_summary_add(s, sql);
+    if (hf_slice_is(verb, "release"))
+        return;
+    hf_buf_put_u64(stack, name);
+    hf_buf_put_u64(stack, s->bytes.len);
 }
 
 void hf_summary_clear(struct hf_summary *s)
 {
     if (s->bytes.cap > HF_BUF_LARGE_BYTES)
         hf_buf_free(&s->bytes);
+    hf_buf_free(&s->savepoints);
     hf_free(s->shapes);
     s->shapes = NULL;
     s->bytes.len = s->n_items = s->n_shapes = 0;

@@ -32,6 +32,7 @@ struct hf_summary {
     struct hf_buf bytes; /* the encoding; empty if there is no item */
     /* private */
     struct hf_buf text;
+    struct hf_buf savepoints; /* for each open one: the hash of its name, and the length of `bytes` after it */
     size_t last;
     uint64_t n_items;
     uint64_t *shapes;
@@ -49,11 +50,13 @@ void hf_summary_move(struct hf_summary *s, struct hf_summary *from);
 #define HF_SUMMARY_CALL_BYTES_MAX 4096u
 #define HF_SUMMARY_CALL           "CALL "
 #define HF_SUMMARY_CALL_OK        " -> OK"
-#define HF_SUMMARY_CALL_UNDONE    " -> ROLLED BACK" /* replaces OK if its transaction has not committed */
+#define HF_SUMMARY_CALL_UNDONE    " -> ROLLED BACK" /* replaces OK if a rollback has undone the call */
 /* Replaces the content of `out` with that text. `args` is for hf_sql_arg_next, and `code` is NULL after a success. */
 void hf_summary_describe_call(struct hf_buf *out, struct hf_slice name, struct hf_slice args, int64_t version,
                               const char *code, struct hf_slice message);
 void hf_summary_add_call(struct hf_summary *s, struct hf_slice text);
+/* Like hf_summary_add, for SAVEPOINT, RELEASE and ROLLBACK TO. The last one undoes the calls since its savepoint. */
+void hf_summary_add_savepoint(struct hf_summary *s, struct hf_slice sql);
 /* Like hf_summary_move, after a rollback: adds only the calls. */
 void hf_summary_move_undone_calls(struct hf_summary *s, struct hf_summary *from);
 

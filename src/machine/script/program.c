@@ -78,7 +78,8 @@ void program_explain(const struct machine *m)
     struct hf_call *call = program_run_of(m)->call;
 
     if (m->over == OVER_STEPS)
-        hf_buf_printf(&call->error, "it takes more than %" PRIu64 " steps, the limit of a tenant's script",
+        hf_buf_printf(&call->error,
+                      "it takes more than %" PRIu64 " steps (script-steps, apply-steps, or a tenant's max-steps)",
                       call->steps_max);
     else if (m->over == OVER_MEMORY)
         hf_buf_printf(&call->error, "it takes more than %" PRIu64 " bytes of Lua's memory", m->memory_max);

@@ -94,6 +94,7 @@ static bool seems_to_read(const struct hf_args *args, bool defers)
 {
     struct hf_pipeline pipeline;
     struct hf_step step;
+    bool is_read_only = false;
 
     if (hf_pipeline_parse(hf_sql_run_pipeline(args), &pipeline) != NULL)
         return true; /* any node can report that */
@@ -103,7 +104,9 @@ static bool seems_to_read(const struct hf_args *args, bool defers)
     while (!(pipeline.flags & HF_PIPELINE_READ_ONLY) && hf_step_next(&pipeline.steps, &step)) {
         enum kind kind = has_statement(&step) ? kind_of(step.sql) : KIND_READ;
 
-        if (kind == KIND_WRITE || (kind == KIND_BEGIN && !defers))
+        /* Only its transaction shows that a call does not write. */
+        is_read_only = kind == KIND_BEGIN_READ || (is_read_only && kind != KIND_END);
+        if ((kind == KIND_WRITE && !(is_read_only && hf_is_call(step.sql))) || (kind == KIND_BEGIN && !defers))
             return false;
     }
     return true;

@@ -4,6 +4,7 @@
 #include "engine/run.h"
 
 #include "base/mem.h"
+#include "base/sql_token.h"
 #include "base/util.h"
 #include "engine/commands.h"
 #include "pipeline/call.h"
@@ -64,10 +65,15 @@ static enum hf_call_step on_statement(struct hf_call *call, struct hf_slice sql,
 {
     struct run *r = call_of(call)->r;
 
-    if (statement_kind(sql) == STATEMENT_DATA)
+    if (statement_kind(sql) == STATEMENT_DATA) {
         (void)run_inner(r, &(struct hf_step){.sql = sql, .args = args, .omits_rows = rows_max == 0}, rows_max, result);
-    else
-        run_fail(r, SQLITE_ERROR, "a function can run only SELECT, INSERT, UPDATE and DELETE");
+    } else {
+        struct hf_slice verb = hf_sql_verb(&sql);
+
+        run_fail(r, SQLITE_ERROR, "a function can run only SELECT, INSERT, UPDATE and DELETE, not \"");
+        hf_buf_put(&r->message, verb.ptr, hf_min_u64(verb.len, HF_CALL_NAME_MAX));
+        hf_buf_put_u8(&r->message, '"');
+    }
     return end_step(r, result);
 }
 

@@ -688,8 +688,8 @@ static void run_aborted(struct run *r, struct statement *s)
 static void summarize(const struct run *r, const struct statement *s, struct hf_slice sql, bool was_open)
 {
     struct hf_engine *e = r->e;
-    bool writes = statement_controls_transaction(s->kind) ? s->kind == STATEMENT_SAVEPOINT
-                                                          : (s->flags & (HF_RESULT_READONLY | HF_RESULT_EXPLAIN)) == 0;
+    bool writes =
+        !statement_controls_transaction(s->kind) && (s->flags & (HF_RESULT_READONLY | HF_RESULT_EXPLAIN)) == 0;
 
     if (!was_open)
         hf_summary_clear(&e->open_summary);
@@ -699,6 +699,8 @@ static void summarize(const struct run *r, const struct statement *s, struct hf_
         sql.len -= s->sql.len;
     if (s->kind == STATEMENT_CALL)
         hf_summary_add_call(&e->open_summary, hf_buf_slice(&e->call_summary));
+    else if (s->kind == STATEMENT_SAVEPOINT && r->code == NULL)
+        hf_summary_add_savepoint(&e->open_summary, sql);
     else if (writes && (r->code == NULL || s->changes != 0))
         hf_summary_add(&e->open_summary, sql);
     if (hf_engine_in_transaction(e))

@@ -159,6 +159,71 @@ START_TEST(a_summary_is_bounded_but_has_all_ddl_and_each_new_shape)
 }
 END_TEST
 
+static void add_call(struct hf_summary *s, const char *argument, const char *code, const char *message)
+{
+    bytes.len = 0;
+    hf_sql_arg_put(&bytes, hf_slice(NULL, 0),
+                   &(struct hf_sql_value){.type = HF_SQL_TEXT, .bytes = hf_slice_str(argument)});
+    hf_summary_describe_call(&part, hf_slice_str("f"), hf_buf_slice(&bytes), 3, code, hf_slice_str(message));
+    hf_summary_add_call(s, hf_buf_slice(&part));
+}
+
+/* Returns the calls, with a bar after each. */
+static const char *calls_of(const struct hf_summary *s)
+{
+    struct hf_summary_item item;
+    struct hf_reader items;
+
+    bytes.len = 0;
+    ck_assert(hf_summary_open(hf_buf_slice(&s->bytes), &items));
+    while (hf_summary_next(&items, &item))
+        if (hf_has_prefix_str(item.text, HF_SUMMARY_CALL))
+            hf_buf_printf(&bytes, "%.*s|", (int)item.text.len, (const char *)item.text.ptr);
+    hf_buf_put_u8(&bytes, 0);
+    return (const char *)bytes.data;
+}
+
+START_TEST(a_rollback_changes_the_outcome_of_its_calls)
+{
+    struct hf_summary open = {0}, committed = {0};
+
+    for (unsigned i = 0; i < 3 * HF_SUMMARY_ITEMS_MAX; i++) { /* the savepoints are omitted from such a list */
+        part.len = 0;
+        hf_buf_printf(&part, "DELETE FROM t%u", i);
+        hf_summary_add(&open, hf_buf_slice(&part));
+    }
+    add_call(&open, "a", NULL, "");
+    hf_summary_add_savepoint(&open, hf_slice_str("SAVEPOINT s"));
+    add_call(&open, "') -> OK", NULL, "");
+    hf_summary_add_savepoint(&open, hf_slice_str("savepoint s;"));
+    add_call(&open, "c", "REFUSED", "-> OK");
+    hf_summary_add_savepoint(&open, hf_slice_str("RELEASE s"));
+    hf_summary_add_savepoint(&open, hf_slice_str("ROLLBACK TO SAVEPOINT \"S\""));
+    add_call(&open, "d", NULL, "");
+    ck_assert_str_eq(calls_of(&open), "CALL f('a') v3 -> OK|CALL f(''') -> OK') v3 -> ROLLED BACK|"
+                                      "CALL f('c') v3 -> REFUSED -> OK|CALL f('d') v3 -> OK|");
+    hf_summary_move_undone_calls(&committed, &open);
+    ck_assert_str_eq(calls_of(&committed), "CALL f('a') v3 -> ROLLED BACK|CALL f(''') -> OK') v3 -> ROLLED BACK|"
+                                           "CALL f('c') v3 -> REFUSED -> OK|CALL f('d') v3 -> ROLLED BACK|");
+    ck_assert(committed.n_items == 4 && open.bytes.len == 0);
+    hf_summary_free(&open);
+    hf_summary_free(&committed);
+}
+END_TEST
+
+START_TEST(a_long_call_keeps_its_version_and_outcome)
+{
+    struct hf_summary s = {0};
+    char quotes[10000] = "";
+
+    memset(quotes, '\'', sizeof quotes - 1);
+    add_call(&s, quotes, "REFUSED", quotes);
+    ck_assert_uint_le(part.len, HF_SUMMARY_CALL_BYTES_MAX);
+    ck_assert_ptr_nonnull(strstr(calls_of(&s), "''...') v3 -> REFUSED '"));
+    hf_summary_free(&s);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("pipeline");
@@ -173,6 +238,8 @@ int main(void)
     tcase_add_test(c, results_are_read_as_written_and_rows_must_match_their_count);
     tcase_add_test(c, a_summary_has_no_comments_and_is_cut_between_characters);
     tcase_add_test(c, a_summary_is_bounded_but_has_all_ddl_and_each_new_shape);
+    tcase_add_test(c, a_rollback_changes_the_outcome_of_its_calls);
+    tcase_add_test(c, a_long_call_keeps_its_version_and_outcome);
     suite_add_tcase(suite, c);
     srunner_run_all(runner, CK_NORMAL);
     failed = srunner_ntests_failed(runner);
