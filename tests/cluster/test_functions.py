@@ -174,7 +174,7 @@ return app"""
         assert error_of(conn, "SQL.EXEC", "CALL absent()") == "FUNCTION_ERROR absent v2: no such function"
         assert rows(conn, "SELECT count(*) FROM moves") == [[0]]
         for source, error in {"\n\nx = = 1": " line 3: unexpected symbol",
-                              "\nfunction global() end": " line 2: cannot create the global 'global'",
+                              "\nfunction global() end": " line 2: cannot assign the global 'global'",
                               "local x": ": the program must return a table",
                               "sql.exec('DELETE FROM accounts')": " line 1: this can be used only inside a function",
                               "return {a = type, A = type}": ": the names of two functions differ only in case",

@@ -183,12 +183,16 @@ void make_read_only(lua_State *L, int at)
         sandbox->read_only_last = address;
 }
 
-static void check_writable(lua_State *L, const struct core_table *t)
+/* `key` may be NULL. */
+static void check_writable(lua_State *L, const struct core_table *t, const struct core_value *key)
 {
     const struct machine *m = global_of(L)->machine;
 
     if ((uintptr_t)t > m->sandbox->read_only_last || m->is_unlocked)
         return;
+    if (m->sandbox->is_program && key && key->type == LUA_TSTRING && t == state_of(L)->globals.as.object)
+        luaG_runerror(L, "cannot assign the global '%s': declare it local, or make it a field of the returned table",
+                      (const char *)((const struct core_string *)key->as.object + 1));
     for (unsigned i = 0; i < m->sandbox->n_read_only; i++)
         if (m->sandbox->read_only[i] == (uintptr_t)t)
             luaG_runerror(L, ERR_READ_ONLY_TABLE);
@@ -210,7 +214,7 @@ struct core_value *WRAP(luaH_set)(lua_State *L, struct core_table *t, const stru
     bool is_refused = key->type == LUA_TNIL || (key->type == LUA_TNUMBER && isnan(key->as.number));
     struct core_value *value;
 
-    check_writable(L, t);
+    check_writable(L, t, key);
     m->written = is_refused ? NULL : t; /* an error would leave it set */
     value = REAL(luaH_set)(L, t, key);
     end_write(m, t, nodes, key, value);
@@ -223,7 +227,7 @@ struct core_value *WRAP(luaH_setnum)(lua_State *L, struct core_table *t, int key
     const struct core_node *nodes = t->nodes;
     struct core_value *value;
 
-    check_writable(L, t);
+    check_writable(L, t, NULL);
     m->written = t;
     value = REAL(luaH_setnum)(L, t, key);
     end_write(m, t, nodes, &(struct core_value){.as.number = key, .type = LUA_TNUMBER}, value);

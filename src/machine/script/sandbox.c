@@ -49,10 +49,6 @@ int call_builtin(lua_State *L, enum builtin which)
 
 static int refuse_new(lua_State *L)
 {
-    if (machine_of(L)->sandbox->is_program && lua_rawequal(L, 1, LUA_GLOBALSINDEX) && lua_isstring(L, 2))
-        return luaL_error(L,
-                          "cannot create the global '%s': declare it local, or make it a field of the returned table",
-                          lua_tostring(L, 2));
     return luaL_error(L, ERR_READ_ONLY_TABLE);
 }
 
