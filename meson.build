@@ -55,7 +55,7 @@ layers = {
   'machine': ['rdb', 'command', 'acl', 'types', 'stream', 'dump', 'topic', 'common', 'coord', 'group', 'transaction', 'script',
     'sql', 'timer', 'placement', 'tenant', 'export', 'apply'],
   'shard': ['snapshot', 'integrity', 'propose', 'proxy', 'dispatch', 'mesh', 'distributor', 'route', 'operate', 'broker', 'compactor',
-    'tier', 'archiver', 'evictor', 'quota', 'tables', 'split', 'reaper', 'timers', 'replica'],
+    'tier', 'archiver', 'evictor', 'quota', 'tables', 'split', 'reaper', 'scheduler', 'replica'],
   'front': ['local', 'client', 'load', 'notify', 'redis', 'kafka', 'http', 'ui', 'hrana'],
   'server': ['config', 'supervisor', 'server'],
   'extension': ['reach', 'extension'],

@@ -31,7 +31,7 @@ DATA = {
     "lib": f'FUNCTION LOAD REPLACE "{LIBRARY}"',
     "topic": "HF.TOPIC CREATE topic PARTITIONS 1 ; HF.PRODUCE topic VALUE {mark}",
     "group": "HF.PRODUCE topic VALUE {mark} ; HF.GROUP COMMIT group topic 0 1",
-    "timer": "HF.TIMER SET timer AT 4000000000000 SET string {mark}",
+    "timer": "HF.TIMER SET timer AT 4000000000000 SET timer {mark}",
     "rows": "SQL.EXEC \"CREATE TABLE rows AS SELECT '{mark}' AS v\"",
 }
 # What FLUSHALL leaves.
@@ -209,7 +209,7 @@ hf.lock: fresh LEASE {{lease}}
 hf.unlock: lock {{token}}
 hf.fenced: lock {{token}} GETDEL string
 
-hf.timer|set: timer AT 4000000000000 DEL string
+hf.timer|set: timer AT 4000000000000 DEL timer
 hf.timer|get hf.timer|cancel hf.timer|resume: timer
 hf.timer|list: 0 # timer
 

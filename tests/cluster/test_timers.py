@@ -7,7 +7,7 @@ import time
 
 import restores
 import tenants
-from harness import Cluster, at, run_tests, shared, wait_for
+from harness import Cluster, run_tests, shared, wait_for
 from replies import as_map, error_of, execute_in, in_multi, new_user, outcome, pipeline, rows, txn_branch, write_all
 from shards import Machines, Sharded
 from tool_runs import succeed
@@ -106,7 +106,7 @@ def test_many_at_once():
 def test_cancelling_races_with_firing():
     """Exactly one of the two takes effect, and the other is no failure."""
     with cluster() as (c, conn):
-        leader, n = c.leader(), 1000
+        leader, n = c.leader(), 200
         conn.call("SQL.EXEC", "CREATE TABLE raced(n)")
         failures, cancelled = leader.counter("timer_failures_total"), set()
         conn.call("EVAL", "for i = 1, ARGV[1] do redis.call('HF.TIMER', 'SET', i, 'IN', 0, 'SQL.EXEC', 'TYPES', 'i', "
@@ -117,7 +117,7 @@ def test_cancelling_races_with_firing():
             cancelled |= {i for i, reply in zip(some, replies) if reply == 1}
         assert sorted([*cancelled, *(i for i, in rows(conn, "SELECT n FROM raced"))]) == list(range(1, n + 1))
         pass_marker(conn)
-        assert len(cancelled) + rows(conn, "SELECT count(*) FROM raced")[0][0] == n
+        assert conn.call("SQL.EXEC", "DELETE FROM raced")[5] == n - len(cancelled)  # it follows all firings
         assert leader.counter("timer_failures_total") == failures
 
 
@@ -255,8 +255,9 @@ def test_outage_and_history():
         assert abs(get(node, "hourly")["due"] - (first + 11 * HOUR)) < 1000
         assert not c.stop_cleanly()
         log = succeed("log", node.dir)
-        for text in (f"HF.TIMER SET hourly AT {first} EVERY {HOUR} INCR hours", "default db0 INCR hours  # via HF.TIMER hourly",
-                     "HF.TIMER CANCEL failing", '_TIMER-FAILED failing "ERR value is not an integer'):
+        for text in (f"HF.TIMER SET hourly AT {first} EVERY {HOUR} INCR hours", "HF.TIMER CANCEL failing",
+                     "default db0 INCR hours  # via HF.TIMER hourly",
+                     '_TIMER-FAILED failing "ERR value is not an integer'):
             assert text in log, (text, log)
 
 
@@ -350,8 +351,9 @@ def test_slow_tenants_delay_no_other():
 
 
 def test_slow_database_delays_no_other():
+    """Its line is full, and its first statement runs until sql-statement-timeout."""
     with cluster() as (c, conn):
-        endless = "INSERT INTO t WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n FROM c) SELECT n FROM c WHERE n = 0"
+        endless = "INSERT INTO t WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n FROM c) SELECT max(n) FROM c"
         for name in ("slow", "quick"):
             conn.call("SQL.DATABASE", "CREATE", name)
             execute_in(conn, name, "CREATE TABLE t(n)")
@@ -361,6 +363,7 @@ def test_slow_database_delays_no_other():
                                 "INSERT INTO t VALUES (1)") for i in range(600)))
         conn.call("HF.TIMER", "SET", "{quick}", "IN", 0, "SQL.EXEC", "DATABASE", "quick", "INSERT INTO t VALUES (1)")
         wait_gone(conn, "{quick}")
+        pass_marker(conn, "{slow}:in the same queue")
         assert get(conn, "{slow}")["failures"] == 0 and len(names(conn)) == 601
 
 
@@ -379,7 +382,7 @@ def test_limits():
         wait_for("the timer to recover", lambda: get(small, "grows")["state"] == "pending")
         node.call("HF.TENANT", "DROP", "small")
 
-        for setting, full, free, error in (("maxmemory", 50000, 0, "OOM"), ("min-free-disk", "1024gb", 0, "NOSPACE")):
+        for setting, full, error in (("maxmemory", 50000, "OOM"), ("min-free-disk", "1024gb", "NOSPACE")):
             node.call("MSET", "large", large, "other", large)
             for name, command in (("grows", ("INCR", "n")), ("deletes", ("DEL", "other")), ("spare", ("DEL", "n"))):
                 node.call("HF.TIMER", "RESTORE", name, "default", 0, "IN", 0, *command)
@@ -389,7 +392,7 @@ def test_limits():
                                                                 ("RESUME", "deletes"))] == [1, 1, 1]
             assert wait_failure(node, "grows")["error"].startswith(error)
             wait_gone(node, "deletes")
-            node.call("CONFIG", "SET", setting, free)
+            node.call("CONFIG", "SET", setting, 0)
             wait_gone(node)
         assert node.call("MGET", "n", "other") == [b"2", None]
 

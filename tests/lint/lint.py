@@ -98,10 +98,10 @@ LAYERS = {
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
         "split": "apply command common consensus datadir dispatch integrity members mesh placement propose",
         "reaper": "apply command dispatch mesh tenant",
-        "timers": "acl broker command sql timer topic",
+        "scheduler": "acl broker command timer topic",
         "replica": "split apply command consensus datadir dispatch integrity members operate propose proxy resp tenant "
                    "snapshot store broker compactor records tier archiver evictor quota tables distributor mesh "
-                   "placement reaper route timers entry",
+                   "placement reaper route scheduler entry",
     },
     "front": {
         "local": "mesh common placement script coord dump group sql stream topic transaction types command store resp "
@@ -178,7 +178,7 @@ PUBLIC = {
     "command": "args budget carrier client common_head doc events feed floors follow hidden limit local_ops "
                "metrics monitor configure confine debts feed_past nest operation ops pause placed point redis resource "
                "rows shortage slot status realm realm_limit secret stored_map tenant_events tenant_ops subscription "
-               "emptying usage variable",
+               "emptying timer_ops usage variable",
     "archive": "point",
     "rdb": "file_write",
     "acl": "binding caller kafka losses passwords reach rights sender tenant_record tenants",

@@ -58,7 +58,8 @@ def rate(c: Any, options: argparse.Namespace) -> None:
         time.sleep((due_ms - now_ms()) / 1000)
         before_us = busy_us(c)
         wait_pending(leader, 0)
-        print(f"rate {name:9s} {n / (now_ms() - due_ms) * 1000:7.0f} firings/s  {(busy_us(c) - before_us) / n:5.1f} us each")
+        per_second, each_us = n / (now_ms() - due_ms) * 1000, (busy_us(c) - before_us) / n
+        print(f"rate {name:9s} {per_second:7.0f} firings/s  {each_us:5.1f} us each")
     assert int(conn.call("GET", "counter")) == conn.call("SQL.QUERY", "SELECT n FROM counter")[3][0][0] == n
 
 
@@ -73,7 +74,7 @@ def lateness(c: Any, options: argparse.Namespace) -> None:
     conn.call("EXEC")
     late = [-int(subscriber.read()[2]) + now_ms() for _ in range(n)]
     cuts = statistics.quantiles(late, n=100)
-    print(f"lateness  least {min(late):.1f} ms  median {cuts[49]:.1f} ms  p99 {cuts[98]:.1f} ms  most {max(late):.1f} ms")
+    print(f"lateness least {min(late):.1f} ms  p50 {cuts[49]:.1f} ms  p99 {cuts[98]:.1f} ms  most {max(late):.1f} ms")
 
 
 def print_idle(c: Any, name: str, options: argparse.Namespace) -> None:

@@ -10,9 +10,10 @@
 /* No client can choose a value of these labels: they are words of the program, numbers, or the names of nodes. */
 static bool is_harmless(struct hf_slice label)
 {
-    static const char *const labels[] = {
-        "le",   "cmd",    "activity",  "api",    "cause",   "certificate", "channel", "direction", "duty",    "command",
-        "kind", "member", "operation", "result", "setting", "shard",       "slot",    "thread",    "version", "word"};
+    static const char *const labels[] = {"le",        "cmd",       "activity", "api",     "cause", "certificate",
+                                         "channel",   "direction", "duty",     "command", "kind",  "member",
+                                         "operation", "result",    "setting",  "shard",   "slot",  "thread",
+                                         "version",   "word",      "state",    "owner"};
 
     for (size_t i = 0; i < sizeof labels / sizeof labels[0]; i++)
         if (hf_slice_eq(label, hf_slice_str(labels[i])))

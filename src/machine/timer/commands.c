@@ -113,7 +113,9 @@ static int plan_timer(struct hf_plan *plan, const struct hf_args *args, uint32_t
     int64_t time_ms, every_ms = 0;
     size_t bytes = 0;
 
-    if (words.n == 0 || !(is_absolute || hf_arg_is(args, at, "IN")))
+    if (!is_absolute && !hf_arg_is(args, at, "IN"))
+        return hf_plan_refuse(plan, "ERR a timer needs AT or IN for its first time, before EVERY and the command");
+    if (words.n == 0)
         return hf_plan_refuse(plan, HF_ERR_SYNTAX);
     if (!hf_arg_int64(args, at + 1, &time_ms) || time_ms < 0 || time_ms > TIME_MS_MAX)
         return hf_plan_refuse(plan, "ERR the time of a timer must be a non-negative integer of milliseconds, "

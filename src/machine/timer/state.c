@@ -2,10 +2,10 @@
  * of a slot are one range, which a split deletes at once.
  *
  *   "wr"  place   the queue of the name in the root, then 29 bits of a hash of the name
- *         name    bytes name, u64 its place in "wq", i64 attempt, i64 due, i64 period, u64 revision, u32 failures,
- *                 u8 database, bytes user, bytes error, (bytes word)*
+ *         name    bytes name, u64 its place in "wq", u32 kind, i64 attempt, i64 due, i64 period, u64 revision,
+ *                 u32 failures, u8 database, bytes user, bytes error, (bytes word)*
  *   "wq"  place   the queue, 32 bits of era, 1 bit that is set if it is failing
- *         name    big-endian u64 attempt, the name
+ *         name    big-endian u64 attempt, u32 kind (timer.h), the name
  *
  * The current era is 1 plus the number of histories that the cluster has left (command/floors.h), and a timer of an
  * earlier one is held. A restore therefore holds all timers without changing them, and ranks give their number. */
@@ -15,6 +15,7 @@
 #include "base/invariant.h"
 #include "base/mem.h"
 #include "command/floors.h"
+#include "sql/sql.h"
 #include "store/items.h"
 #include "store/realms.h"
 #include "topic/topic.h"
@@ -23,7 +24,7 @@
 #define QUEUES      hf_slice("wq", 2)
 #define HASH_BITS   29u
 #define QUEUE_SHIFT 33u
-#define TIME_BYTES  8u
+#define HEAD_BYTES  12u /* of an item of a queue */
 
 const char *const hf_timer_state_names[HF_TIMER_STATES] = {"pending", "failing", "held"};
 
@@ -64,12 +65,27 @@ static uint64_t rank_of(struct hf_store *s, struct hf_slice key, uint64_t place)
     return hf_store_items_before(s, key, &(struct hf_bound){.place = place});
 }
 
-static struct hf_slice queue_item(uint8_t memory[static TIME_BYTES + HF_TIMER_NAME_MAX], struct hf_slice name,
-                                  int64_t attempt_ms)
+static struct hf_slice queue_item(uint8_t memory[static HEAD_BYTES + HF_TIMER_NAME_MAX],
+                                  const struct hf_stored_timer *t, uint32_t kind)
 {
-    hf_store_u64(memory, __builtin_bswap64((uint64_t)attempt_ms));
-    memcpy(memory + TIME_BYTES, name.ptr, name.len);
-    return hf_slice(memory, TIME_BYTES + name.len);
+    hf_store_u64(memory, __builtin_bswap64((uint64_t)t->attempt_ms));
+    hf_store_u32(memory + sizeof(uint64_t), kind);
+    memcpy(memory + HEAD_BYTES, t->name.ptr, t->name.len);
+    return hf_slice(memory, HEAD_BYTES + t->name.len);
+}
+
+static uint32_t kind_of(const struct hf_stored_timer *t)
+{
+    struct hf_reader in = hf_reader(t->command);
+    struct hf_slice first[3];
+    struct hf_args words = {first, hf_read_u32(&in)};
+    struct hf_slice database = hf_slice_str("");
+
+    for (unsigned i = 0; i < 3; i++)
+        first[i] = hf_read_slice(&in);
+    if (hf_slice_is(first[0], "sql.exec"))
+        database = hf_sql_names_database(&words) ? first[2] : hf_slice_str(HF_SQL_DEFAULT_DATABASE);
+    return (uint32_t)hf_hash64(database.ptr, database.len, hf_hash64(t->user.ptr, t->user.len, 0));
 }
 
 /* ---- records ------------------------------------------------------------------------------------- */
@@ -85,15 +101,21 @@ struct hf_args hf_timer_words(struct hf_slice command, uint32_t n_before)
     return words;
 }
 
-/* Returns the timer's place in the queues. */
-static uint64_t decode(struct hf_slice record, uint32_t era, struct hf_stored_timer *t)
+/* What finds a timer in the queues, besides its name and its attempt. */
+struct position {
+    uint64_t place;
+    uint32_t kind;
+};
+
+static struct position decode(struct hf_slice record, uint32_t era, struct hf_stored_timer *t)
 {
     struct hf_reader in = hf_reader(record);
-    uint64_t place;
+    struct position at;
 
     t->name = hf_read_slice(&in);
-    place = hf_read_u64(&in);
-    t->state = (uint32_t)(place >> 1) < era ? HF_TIMER_HELD : (enum hf_timer_state)(place & 1);
+    at.place = hf_read_u64(&in);
+    at.kind = hf_read_u32(&in);
+    t->state = (uint32_t)(at.place >> 1) < era ? HF_TIMER_HELD : (enum hf_timer_state)(at.place & 1);
     t->attempt_ms = (int64_t)hf_read_u64(&in);
     t->due_ms = (int64_t)hf_read_u64(&in);
     t->every_ms = (int64_t)hf_read_u64(&in);
@@ -104,13 +126,14 @@ static uint64_t decode(struct hf_slice record, uint32_t era, struct hf_stored_ti
     t->error = hf_read_slice(&in);
     t->command = hf_read_bytes(&in, hf_reader_left(&in));
     HF_INVARIANT(!in.failed);
-    return place;
+    return at;
 }
 
-static void encode(const struct hf_stored_timer *t, uint64_t place, uint64_t revision, struct hf_buf *out)
+static void encode(const struct hf_stored_timer *t, struct position at, uint64_t revision, struct hf_buf *out)
 {
     hf_buf_put_slice(out, t->name);
-    hf_buf_put_u64(out, place);
+    hf_buf_put_u64(out, at.place);
+    hf_buf_put_u32(out, at.kind);
     hf_buf_put_u64(out, (uint64_t)t->attempt_ms);
     hf_buf_put_u64(out, (uint64_t)t->due_ms);
     hf_buf_put_u64(out, (uint64_t)t->every_ms);
@@ -161,11 +184,11 @@ bool hf_timer_delete(struct hf_store *s, uint64_t revision, struct hf_slice name
     bool is_found = find(s, name, &rank, &item);
 
     if (is_found) {
-        uint8_t memory[TIME_BYTES + HF_TIMER_NAME_MAX];
+        uint8_t memory[HEAD_BYTES + HF_TIMER_NAME_MAX];
         struct hf_stored_timer t;
-        struct hf_bound bound = {.place = decode(item.name, 0, &t), .has_name = true};
+        struct position at = decode(item.name, 0, &t);
+        struct hf_bound bound = {.place = at.place, .name = queue_item(memory, &t, at.kind), .has_name = true};
 
-        bound.name = queue_item(memory, name, t.attempt_ms);
         hf_store_stream_cut(s, QUEUES, revision, hf_store_items_before(s, QUEUES, &bound), 1);
         hf_store_stream_cut(s, RECORDS, revision, rank, 1);
     }
@@ -175,16 +198,16 @@ bool hf_timer_delete(struct hf_store *s, uint64_t revision, struct hf_slice name
 
 void hf_timer_put(struct hf_store *s, uint64_t revision, const struct hf_stored_timer *t)
 {
-    uint64_t place = queue_place(hf_timer_queue_of(s, t->name), current_era(s), t->state);
+    struct position at = {queue_place(hf_timer_queue_of(s, t->name), current_era(s), t->state), kind_of(t)};
     unsigned before = hf_broker_enter(s);
-    uint8_t memory[TIME_BYTES + HF_TIMER_NAME_MAX];
+    uint8_t memory[HEAD_BYTES + HF_TIMER_NAME_MAX];
     struct hf_buf record = {0};
 
     HF_INVARIANT(t->name.len != 0 && t->name.len <= HF_TIMER_NAME_MAX && t->user.len != 0 && t->attempt_ms >= 0);
-    encode(t, place, revision, &record);
+    encode(t, at, revision, &record);
     (void)hf_timer_delete(s, revision, t->name);
     hf_store_stream_add(s, RECORDS, revision, record_place(t->name), hf_buf_slice(&record));
-    hf_store_stream_add(s, QUEUES, revision, place, queue_item(memory, t->name, t->attempt_ms));
+    hf_store_stream_add(s, QUEUES, revision, at.place, queue_item(memory, t, at.kind));
     hf_buf_free(&record);
     hf_store_select(s, before);
 }
@@ -293,8 +316,9 @@ static bool walk_item(void *data, const struct hf_item *item)
 {
     const struct walk *w = data;
 
-    return w->cb(w->data, hf_slice(item->name.ptr + TIME_BYTES, item->name.len - TIME_BYTES),
-                 (int64_t)__builtin_bswap64(hf_load_u64(item->name.ptr)));
+    return w->cb(w->data, hf_slice(item->name.ptr + HEAD_BYTES, item->name.len - HEAD_BYTES),
+                 (int64_t)__builtin_bswap64(hf_load_u64(item->name.ptr)),
+                 hf_load_u32(item->name.ptr + sizeof(uint64_t)));
 }
 
 void hf_timer_queue_walk(struct hf_store *s, const struct hf_timer_ranges *ranges, enum hf_timer_state state,

@@ -64,14 +64,15 @@ struct hf_timer_ranges {
     uint64_t first[HF_TIMER_STATES], n[HF_TIMER_STATES];
 };
 struct hf_timer_ranges hf_timer_queue_ranges(struct hf_store *s, uint32_t queue);
-/* Visits the timers of one state in order. cb returns false to stop, and must not call the store. */
-typedef bool hf_timer_queue_cb(void *data, struct hf_slice name, int64_t attempt_ms);
+/* Visits the timers of one state in order. cb returns false to stop, and must not call the store. `kind` is a hash of
+ * the timer's user and its SQL database, if it has one. */
+typedef bool hf_timer_queue_cb(void *data, struct hf_slice name, int64_t attempt_ms, uint32_t kind);
 void hf_timer_queue_walk(struct hf_store *s, const struct hf_timer_ranges *ranges, enum hf_timer_state state,
                          hf_timer_queue_cb *cb, void *data);
 
 /* ---- metrics; any thread ------------------------------------------------------------------------- */
 
-/* shard/timers maintains them, and INFO reads them. */
+/* shard/scheduler maintains them, and INFO reads them. */
 struct hf_timer_metrics {
     struct hf_gauge *timers[2][HF_TIMER_STATES]; /* of the root, and of tenants */
     struct hf_counter *firings, *failures;

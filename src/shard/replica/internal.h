@@ -15,8 +15,8 @@
 #include "replica/replica.h"
 #include "replica/role.h"
 #include "replica/space.h"
+#include "scheduler/scheduler.h"
 #include "split/split.h"
-#include "timers/scheduler.h"
 
 #define HF_REPLICA_LISTENERS_MAX 12u
 

@@ -35,7 +35,7 @@ static const char *const scripts[] = {
     "set",         "sets",      "acl",      "setting",  "sort",    "transaction", "zset",       "script",
     "function",    "passwords", "topic",    "sql",
 #ifndef HF_ON_MODEL
-    "bitmap_long", "tenant", "timer",
+    "bitmap_long", "tenant",    "timer",
 #endif
 };
 #define N_SCRIPTS (sizeof(scripts) / sizeof(scripts[0]))

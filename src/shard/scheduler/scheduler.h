@@ -1,7 +1,7 @@
 /* scheduler.h: the leader's duty that fires the timers that are due (timer/timer.h), and counts all of them. Loop
  * thread only. */
-#ifndef HF_TIMERS_SCHEDULER_H
-#define HF_TIMERS_SCHEDULER_H
+#ifndef HF_SCHEDULER_SCHEDULER_H
+#define HF_SCHEDULER_SCHEDULER_H
 
 #include "broker/broker.h"
 

@@ -6,7 +6,7 @@
  * During a step, the lines and the table of firings belong to the state thread. Callbacks only fill the list `ended`,
  * which the next round empties before it reads. A visit therefore either skips a timer, or sees what its last firing
  * has done. */
-#include "timers/scheduler.h"
+#include "scheduler/scheduler.h"
 
 #include "acl/tenants.h"
 #include "base/assert.h"
@@ -14,12 +14,10 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "broker/agenda.h"
-#include "command/args.h"
 #include "command/nest.h"
 #include "command/placed.h"
 #include "command/stored_map.h"
 #include "command/timer_ops.h"
-#include "sql/sql.h"
 #include "timer/timer.h"
 #include "topic/place.h"
 #include "value/read.h"
@@ -39,6 +37,11 @@
 #define WEIGHT_ALL      8192u
 #define CROWDED_MS      50  /* between steps while there are more lines than that */
 #define WAKES_MAX       64u /* queues that one line wakes in a round */
+
+/* A visit takes this many timers of each state. It looks behind so many others whose lines are full. */
+#define BATCH_MAX    128u
+#define PASSED_MAX   1024u
+#define PASSED_A_ROW 16u /* count as the work of one row */
 
 #define FIRE_WORDS 3u /* before the command */
 
@@ -138,15 +141,11 @@ static void free_firing(struct firing *f)
 
 /* ---- on the state thread ------------------------------------------------------------------------- */
 
-static struct line *line_of(struct hf_scheduler *s, uint64_t realm, const struct firing *f, const struct hf_args *words)
+static struct line *line_of(struct hf_scheduler *s, uint64_t realm, enum hf_timer_state state, uint32_t kind)
 {
-    uint64_t hash = hash_of(s->seed + f->timer.state, realm, f->timer.user);
-    struct hf_slice database;
-    struct line *line;
+    uint64_t hash = hash_of(s->seed + state, realm, hf_slice(&kind, sizeof kind));
+    struct line *line = hf_table_find(&s->lines, hash);
 
-    if (hf_arg_is(words, FIRE_WORDS, "sql.exec") && hf_sql_find_database(s->fire, words, &database))
-        hash = hash_of(hash, 0, database);
-    line = hf_table_find(&s->lines, hash);
     while (line != NULL && line->realm != realm)
         line = hf_table_find_next(&line->link);
     if (line == NULL) {
@@ -195,70 +194,75 @@ static void wait_for_room(struct line *line, uint32_t queue)
     line->waiting[queue / 64] |= UINT64_C(1) << queue % 64;
 }
 
-/* Adds a timer to its line. Returns false if its queue must wait for that line. */
-static bool take(struct hf_visit *v, struct hf_slice name)
+/* Reads a timer into a line that has reserved a weight of 1 for it. */
+static void take(struct hf_visit *v, struct line *line, struct hf_slice name)
 {
     struct hf_scheduler *s = v->data;
     struct firing *f = hf_malloc(sizeof *f);
     struct hf_args words;
     char revision[24];
-    bool is_taken;
 
-    *f = (struct firing){.scheduler = s, .queue = v->subject.partition};
+    *f = (struct firing){.scheduler = s, .line = line, .queue = v->subject.partition};
+    line->weight--;
     if (!hf_timer_get(v->store, name, &f->memory, &f->timer)) { /* the store has failed */
         free_firing(f);
-        return false;
+        return;
     }
     words = words_of(f, revision);
-    f->line = line_of(s, v->subject.realm, f, &words);
-    v->work += weight_of(f);
-    is_taken = has_room(s, f->line);
-    if (is_taken) {
-        if (hf_stored_is_sharded(v->store))
-            place(v->store, f, &words);
-        else if (v->subject.realm == 0)
-            note_crossing(v->store, f, &words);
-        f->line->weight += weight_of(f);
-        hf_list_append(&f->line->unsent, &f->in_list);
-        hf_table_add(&s->firings, &f->link, hash_of(s->seed, v->subject.realm, name));
-    } else {
-        wait_for_room(f->line, f->queue);
-        free_firing(f);
-    }
+    if (hf_stored_is_sharded(v->store))
+        place(v->store, f, &words);
+    else if (line->realm == 0)
+        note_crossing(v->store, f, &words);
     hf_free(words.at);
-    return is_taken;
+    v->work += weight_of(f);
+    line->weight += weight_of(f);
+    hf_list_append(&line->unsent, &f->in_list);
+    hf_table_add(&s->firings, &f->link, hash_of(s->seed, line->realm, name));
 }
 
-/* Some timers of a queue that are due, and have no firing. */
+/* Some timers of a queue that are due, have no firing, and fit into their lines. */
 struct batch {
     struct hf_visit *visit;
+    enum hf_timer_state state;
     struct hf_buf names;
-    uint32_t n_left;
+    struct line *lines[BATCH_MAX];
+    uint32_t n, n_passed;
 };
 
-static bool collect(void *data, struct hf_slice name, int64_t attempt_ms)
+static bool collect(void *data, struct hf_slice name, int64_t attempt_ms, uint32_t kind)
 {
     struct batch *b = data;
-    const struct hf_scheduler *s = b->visit->data;
+    const struct hf_subject *queue = &b->visit->subject;
+    struct hf_scheduler *s = b->visit->data;
+    struct line *line;
 
-    if (hf_table_find(&s->firings, hash_of(s->seed, b->visit->subject.realm, name)) != NULL)
+    if (hf_table_find(&s->firings, hash_of(s->seed, queue->realm, name)) != NULL)
         return true;
     if (!hf_visit_is_due(b->visit, attempt_ms, 0))
         return false;
+    line = line_of(s, queue->realm, b->state, kind);
+    if (!has_room(s, line)) {
+        wait_for_room(line, queue->partition);
+        return ++b->n_passed < PASSED_MAX;
+    }
+    line->weight++;
     hf_buf_put_slice(&b->names, name);
-    return --b->n_left != 0;
+    b->lines[b->n++] = line;
+    return b->n < BATCH_MAX;
 }
 
 static void take_due(struct hf_visit *v, const struct hf_timer_ranges *ranges, enum hf_timer_state state)
 {
-    struct batch b = {.visit = v, .n_left = WEIGHT_LINE_MAX / 4};
-    bool has_taken = true;
+    struct batch b = {.visit = v, .state = state};
+    struct hf_reader names;
 
     hf_timer_queue_walk(v->store, ranges, state, collect, &b);
-    for (struct hf_reader in = hf_reader(hf_buf_slice(&b.names)); has_taken && hf_reader_left(&in) != 0;)
-        has_taken = take(v, hf_read_slice(&in));
-    if (has_taken && b.n_left == 0)
+    names = hf_reader(hf_buf_slice(&b.names));
+    for (uint32_t i = 0; i < b.n; i++)
+        take(v, b.lines[i], hf_read_slice(&names));
+    if (b.n == BATCH_MAX)
         hf_visit_again(v, v->now_ms);
+    v->work += b.n_passed / PASSED_A_ROW;
     hf_buf_free(&b.names);
 }
 
