@@ -14,7 +14,7 @@ enum { VERSION, LABEL, DEPLOYED_MS, USER, BYTES, SOURCE };
 
 static int64_t integer_at(const redisReply *row, size_t i)
 {
-    return hf_tool_at(row, i) ? hf_tool_at(row, i)->integer : 0;
+    return hf_tool_at(row, i)->integer;
 }
 
 static struct hf_slice text_at(const redisReply *row, size_t i)
@@ -52,7 +52,7 @@ static int find_version(struct hf_tool *tool, struct hf_tool_request *r, const c
              version);
     code = query(tool, r, database, sql, &rows);
     *row = hf_tool_at(rows, 0);
-    if (code != HF_TOOL_OK || *row)
+    if (code != HF_TOOL_OK || hf_tool_count(rows) != 0)
         return code;
     return version == 0 ? hf_tool_fail(HF_TOOL_FAILED, "the database %s has no code", database)
                         : hf_tool_fail(HF_TOOL_FAILED, "the database %s has no version %" PRIu64, database, version);

@@ -111,47 +111,16 @@ static bool print_rows(struct hf_printer *printer, struct hf_step_result *r)
 
 /* ---- outcomes -------------------------------------------------------------------------------------------- */
 
-static struct hf_slice take_line(struct hf_slice *text)
-{
-    const uint8_t *end = memchr(text->ptr, '\n', text->len);
-    struct hf_slice line = hf_slice(text->ptr, end ? (size_t)(end - text->ptr) : text->len);
-
-    *text = end ? hf_slice(end + 1, text->len - line.len - 1) : hf_slice(NULL, 0);
-    return line;
-}
-
-/* The stack of a function. Each line is indented, so that none can pass for a message of the tool. */
-static void print_further_lines(struct hf_slice text)
-{
-    struct hf_buf out = {0};
-
-    while (text.len != 0) {
-        struct hf_slice line = take_line(&text);
-
-        while (line.len != 0 && (line.ptr[0] == ' ' || line.ptr[0] == '\t'))
-            line = hf_slice(line.ptr + 1, line.len - 1);
-        hf_buf_printf(&out, "    ");
-        hf_tool_put_printable(&out, line);
-        hf_buf_put_u8(&out, '\n');
-    }
-    if (out.len != 0)
-        fwrite(out.data, 1, out.len, stderr);
-    hf_buf_free(&out);
-}
-
 /* A line may have several statements, so their beginning is quoted unless the input has only one. */
 static void report_failure(struct shell *sh, uint64_t line, struct hf_slice sql, const struct hf_step_result *r)
 {
     bool is_unknown = hf_slice_is(r->code, HF_SQL_UNKNOWN), is_quoted = sh->input->statements > 1;
     size_t shown = is_quoted ? hf_utf8_valid_len(hf_slice(sql.ptr, sql.len < QUOTE_BYTES ? sql.len : QUOTE_BYTES)) : 0;
-    struct hf_slice stack = hf_slice_is(r->code, "FUNCTION_ERROR") ? r->message : hf_slice(NULL, 0);
-    struct hf_slice message = stack.len != 0 ? take_line(&stack) : r->message;
 
-    shell_fail(sh, is_unknown ? HF_TOOL_NO_ANSWER : HF_TOOL_FAILED, line, "%.*s (%.*s)%s%s%.*s%s", (int)message.len,
-               message.ptr, (int)r->code.len, r->code.ptr,
+    shell_fail(sh, is_unknown ? HF_TOOL_NO_ANSWER : HF_TOOL_FAILED, line, "%.*s (%.*s)%s%s%.*s%s", (int)r->message.len,
+               r->message.ptr, (int)r->code.len, r->code.ptr,
                is_unknown ? "; the statement may or may not have taken effect" : "", is_quoted ? " in: " : "",
                (int)shown, sql.ptr, is_quoted && shown < sql.len ? "..." : "");
-    print_further_lines(stack);
 }
 
 static bool contains(struct hf_slice text, const char *part)
