@@ -121,14 +121,16 @@ int hf_store_extract(struct hf_store *from, const char *path, const struct hf_ex
 }
 
 /* A store loads all users and tenants (store/users.c). This view takes the place of their table, and has only the
- * record of this tenant among them. */
+ * record of this tenant and its own user among them. */
 static int hide_accounts(sqlite3 *db, const char *tenant)
 {
     char *sql = sqlite3_mprintf("PRAGMA temp_store = MEMORY; CREATE TEMP VIEW scripts AS "
                                 "SELECT name, text FROM main.scripts WHERE name < x'%02x' UNION ALL "
                                 "SELECT name, text FROM main.scripts WHERE name = CAST('%c%c%q' AS BLOB) UNION ALL "
+                                "SELECT name, text FROM main.scripts WHERE name = CAST('%c%q' AS BLOB) UNION ALL "
                                 "SELECT name, text FROM main.scripts WHERE name >= x'%02x'",
-                                STORE_USER_LETTER, STORE_USER_LETTER, HF_TENANT_MARK, tenant, STORE_USER_LETTER + 1);
+                                STORE_USER_LETTER, STORE_USER_LETTER, HF_TENANT_MARK, tenant, STORE_USER_LETTER, tenant,
+                                STORE_USER_LETTER + 1);
     int rc = sql != NULL ? sqlite3_exec(db, sql, NULL, NULL, NULL) : SQLITE_NOMEM;
 
     sqlite3_free(sql);
