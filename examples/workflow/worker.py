@@ -6,7 +6,7 @@ import sys
 from cluster import Cluster
 from workflow import Attempt, Next, Workflow
 
-NAME = "workflow-demo"
+TOTALS = "{workflow}:totals"
 
 
 def call_payment_provider(card: str, attempt: int, idempotency_key: str) -> str:
@@ -19,19 +19,19 @@ def call_payment_provider(card: str, attempt: int, idempotency_key: str) -> str:
 
 
 def reserve(order: Attempt) -> Next:
-    order.write("HINCRBY", f"{NAME}:totals", "reserved", 1)
+    order.write("HINCRBY", TOTALS, "reserved", 1)
     return Next("charge")
 
 
 def charge(order: Attempt) -> Next:
     order.data["receipt"] = call_payment_provider(order.data["card"], order.number, idempotency_key=order.id)
-    order.write("HINCRBY", f"{NAME}:totals", "charged", 1)
+    order.write("HINCRBY", TOTALS, "charged", 1)
     return Next("ship", delay_ms=300)
 
 
 def ship(order: Attempt) -> None:
-    order.write("HINCRBY", f"{NAME}:totals", "shipped", 1)
+    order.write("HINCRBY", TOTALS, "shipped", 1)
 
 
 if __name__ == "__main__":
-    Workflow(Cluster().require(), NAME).work({"reserve": reserve, "charge": charge, "ship": ship}, timeout_ms=500)
+    Workflow(Cluster().require()).work({"reserve": reserve, "charge": charge, "ship": ship}, timeout_ms=500)

@@ -2,13 +2,23 @@
 import json
 import logging
 import uuid
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, NoReturn
 
+import redis
 from cluster import Cluster
 
-MAX_IDLE_MS = 5000  # limits the delay if a worker dies after it was woken; less than the socket timeout
+MAX_IDLE_S = 5  # limits the delay if a worker dies after it was woken; less than the socket timeout
 log = logging.getLogger("workflow")
+
+
+def statement(command: str, text: str, *args: str | int | None) -> list[Any]:
+    types = ["TYPES", "".join({str: "t", int: "i", type(None): "n"}[type(arg)] for arg in args)] if args else []
+    return [command, "DATABASE", "workflow", *types, text, *("" if arg is None else arg for arg in args)]
+
+
+def call(function: str, *args: str | int | None) -> list[Any]:
+    return statement("SQL.EXEC", f"CALL {function}({','.join('?' * len(args))})", *args)
 
 
 class Next(NamedTuple):
@@ -20,64 +30,60 @@ class Next(NamedTuple):
 class Attempt:
     """One execution of a step. Its writes and its changes to `data` take effect only if it is committed."""
 
-    def __init__(self, workflow: "Workflow", record: str, data: str):
-        job = json.loads(record)
-        self.workflow, self.data = workflow, json.loads(data)
-        self.id, self.step, self.number, self.token = job["id"], job["step"], job["attempt"], job["token"]
-        self.keys: list[str] = []
-        self.words: list[Any] = []
+    def __init__(self, cluster: Cluster, job: dict[str, Any]):
+        self.cluster, self.token = cluster, (job["id"], job["request"], job["claims"])
+        self.id, self.step, self.number, self.data = job["id"], job["step"], job["attempt"], json.loads(job["data"])
+        self.writes: list[tuple[Any, ...]] = []
 
-    def write(self, command: str, key: str, *args: str | bytes | float) -> None:
-        self.keys.append(key)
-        self.words += [command, len(args), *args]
+    def write(self, *command: Any) -> None:
+        self.writes.append(command)
+
+    def report(self, function: str, *args: str | int | None, writes: Any = ()) -> bool:
+        """Returns False, without any effect, if the attempt has already ended."""
+        def transact(node: Any) -> Any:
+            tx = node.pipeline()
+            for command in call(function, *self.token, *args), *writes:
+                tx.execute_command(*command)
+            return tx.execute()
+
+        try:
+            return bool(self.cluster.until_done(transact))
+        except redis.ResponseError as error:
+            if "REFUSED outdated" not in str(error):
+                raise
+            return False
 
     def extend(self, timeout_ms: int) -> bool:
-        """Sets a new deadline. False means that the attempt has ended, and that further work is wasted."""
-        return bool(self.workflow.call("extend", self.id, self.token, timeout_ms))
+        return self.report("extend", timeout_ms)
 
     def commit(self, then: Next | None) -> None:
-        self.workflow.call("commit", self.id, self.token, json.dumps(self.data), *(then or Next("")), *self.words,
-                           keys=self.keys)
+        self.report("commit", json.dumps(self.data), *(then or ()), writes=self.writes)
 
     def fail(self, reason: str) -> None:
-        self.workflow.call("fail", self.id, self.token, reason[:1000])
+        self.report("fail", reason[:1000])
 
 
 class Workflow:
-    def __init__(self, cluster: Cluster, name: str):
+    def __init__(self, cluster: Cluster):
         self.cluster = cluster
-        self.keys = [f"{name}:{part}" for part in ("jobs", "due", "dead", "wake")]
 
-    def call(self, function: str, *args: Any, keys: Sequence[str] = ()) -> Any:
-        return self.cluster.call("FCALL", f"workflow_{function}", 4 + len(keys), *self.keys, *keys, *args)
+    def rows(self, command: list[Any]) -> list[dict[str, Any]]:
+        _, columns, _, rows, *_ = self.cluster.call(*command)
+        return [dict(zip(columns, row)) for row in rows]
 
     def submit(self, job_id: str, step: str, data: Any = None, *, delay_ms: int = 0, attempts: int = 5,
                backoff_ms: int = 1000, keep_ms: int = 86_400_000) -> None:
         """Creates the job unless it exists. `attempts` is per step, and `keep_ms` counts from the end of the job."""
-        self.call("submit", job_id, step, json.dumps(data), delay_ms, attempts, backoff_ms, keep_ms)
+        self.rows(call("submit", job_id, step, json.dumps(data), delay_ms, attempts, backoff_ms, keep_ms))
 
-    def inspect(self, job_id: str) -> dict[str, Any] | None:
-        reply = self.call("inspect", job_id)
-        return {**json.loads(reply[0]), "data": json.loads(reply[1])} if reply else None
-
-    def dead_letters(self, offset: int = 0, count: int = 100) -> list[str]:
-        return list(self.call("dead", offset, count))
-
-    def retry(self, job_id: str) -> None:
-        """Resumes a dead letter at the step that failed."""
-        if job := self.inspect(job_id):
-            self.call("retry", job_id, job["claims"])
-
-    def cancel(self, job_id: str) -> None:
-        """Ends a job or a dead letter. Committed steps are not undone."""
-        self.call("cancel", job_id)
+    def jobs(self, where: str, *args: str | int) -> list[dict[str, Any]]:
+        return self.rows(statement("SQL.QUERY", f"SELECT * FROM jobs WHERE {where} ORDER BY since", *args))
 
     def claim(self, timeout_ms: int) -> Attempt:
-        """Waits until a step is due. After `timeout_ms`, other workers count the attempt as failed."""
-        while isinstance(reply := self.call("claim", uuid.uuid4().hex, timeout_ms), int):
-            if reply != 0:
-                self.cluster.call("BLPOP", self.keys[3], (reply if 0 < reply < MAX_IDLE_MS else MAX_IDLE_MS) / 1000)
-        return Attempt(self, *reply)
+        """Waits until a step is ready. After `timeout_ms`, the attempt counts as failed."""
+        while not (jobs := self.rows(call("claim", uuid.uuid4().hex, timeout_ms))):
+            self.cluster.call("BLPOP", "{workflow}:wake", MAX_IDLE_S)
+        return Attempt(self.cluster, jobs[0])
 
     def work(self, steps: Mapping[str, Callable[[Attempt], Next | None]], timeout_ms: int = 30_000) -> NoReturn:
         while True:

@@ -4,17 +4,18 @@ import json
 import os
 import pathlib
 import signal
+import subprocess
 import sys
 import threading
 import time
 
 import redis
-from support import EXAMPLES, Cluster, Dev, check_page, info, run_tests, wait_for
+from support import EXAMPLES, HOLDFAST, Cluster, Dev, check_page, info, run_tests, wait_for
 
 sys.path.insert(0, str(EXAMPLES / "workflow"))
-from workflow import Attempt, Next, Workflow  # noqa: E402
+from workflow import Attempt, Next, Workflow, call, statement  # noqa: E402
 
-LIBRARY = EXAMPLES / "workflow/workflow.lua"
+WAKE = "{workflow}:wake"
 STEPS = ["a", "b", "c"]
 LONG = 3_600_000
 
@@ -35,7 +36,23 @@ def worker(record):
         following = STEPS[STEPS.index(attempt.step) + 1:]
         return Next(following[0], delay_ms=20) if following else None
 
-    Workflow(Cluster(), "w").work(dict.fromkeys(STEPS, step), timeout_ms=1000)
+    Workflow(Cluster()).work(dict.fromkeys(STEPS, step), timeout_ms=1000)
+
+
+def install(dev):
+    for words in (["create", "workflow"], ["migrate", "workflow", "schema.sql", "--code", "workflow.lua"]):
+        subprocess.run([os.path.abspath(HOLDFAST), "database", *words], cwd=EXAMPLES / "workflow", env=dev.env,
+                       stdout=subprocess.DEVNULL, check=True)
+    return Workflow(dev.client())
+
+
+def inspect(flow, job_id):
+    return next(({**job, "data": json.loads(job["data"])} for job in flow.jobs("id = ?", job_id)), None)
+
+
+def timer_of(flow, job_id):
+    reply = flow.cluster.call("HF.TIMER", "GET", f"{{workflow}}:job:{job_id}")
+    return reply and dict(zip(reply[::2], reply[1::2]))
 
 
 def is_stopped(pid):
@@ -44,9 +61,8 @@ def is_stopped(pid):
 
 def test_each_step_takes_effect_once_across_kills():
     with Dev() as dev:
-        cluster, record = dev.client(), pathlib.Path(dev.dir, "attempts")
-        cluster.load(LIBRARY)
-        flow = Workflow(cluster, "w")
+        flow, record = install(dev), pathlib.Path(dev.dir, "attempts")
+        cluster = flow.cluster
         ids = ["killed", "paused", *(f"job-{i}" for i in range(60))]
 
         def submit(job_id, stop=None, **options):
@@ -63,14 +79,13 @@ def test_each_step_takes_effect_once_across_kills():
 
         workers = [dev.start(sys.executable, __file__, "--worker", record) for _ in range(4)]
         submit("timer", delay_ms=LONG)
-        timer = flow.inspect("timer")
+        timer = timer_of(flow, "timer")
         leader = int(info(dev.port + dev.leader() - 1)["process_id"])
         paused, killed = stop_worker_in("paused"), stop_worker_in("killed")
         # One transaction, so that the workers cannot keep up with the submissions.
         batch = cluster.node.pipeline()
         for job_id in ids[2:]:
-            batch.execute_command("FCALL", "workflow_submit", 4, *flow.keys, job_id, "a",
-                                  '{"seen": [], "stop": null}', 0, 50, 0, LONG)
+            batch.execute_command(*call("submit", job_id, "a", '{"seen": [], "stop": null}', 0, 50, 0, LONG))
         batch.execute()
         wait_for("work in progress", lambda: len(attempts()) >= 20, every=0.001)
         os.kill(leader, signal.SIGKILL)
@@ -79,7 +94,7 @@ def test_each_step_takes_effect_once_across_kills():
 
         for job_id in ids:
             submit(job_id)
-        wait_for("all jobs", lambda: cluster.call("ZRANGE", "w:due", 0, -1) == ["timer"])
+        wait_for("all jobs", lambda: [job["id"] for job in flow.jobs("state != 'done'")] == ["timer"])
 
         # Only the paused worker remains. It can finish another job only after its outdated commit.
         for program in workers:
@@ -89,17 +104,17 @@ def test_each_step_takes_effect_once_across_kills():
                 program.wait()
         os.kill(paused, signal.SIGCONT)
         submit("last")
-        wait_for("the paused worker", lambda: flow.inspect("last")["state"] == "done")
+        wait_for("the paused worker", lambda: inspect(flow, "last")["state"] == "done")
 
         for job_id in [*ids, "last"]:
             assert cluster.call("LRANGE", f"effects:{job_id}", 0, -1) == STEPS, job_id
-            job = flow.inspect(job_id)
+            job = inspect(flow, job_id)
             assert (job["state"], job["data"]["seen"]) == ("done", STEPS), job
         for job_id, step, seen in attempts():
             assert seen == STEPS[:STEPS.index(step)], (job_id, step, seen)
         for job_id in ("killed", "paused"):
             assert attempts().count([job_id, "b", ["a"]]) >= 2, job_id
-        assert flow.inspect("timer") == timer and flow.dead_letters() == []
+        assert timer_of(flow, "timer") == timer and timer["state"] == "pending"
 
 
 def refused(text, function, *args, **options):
@@ -111,74 +126,74 @@ def refused(text, function, *args, **options):
         raise AssertionError(f"no error with {text!r}")
 
 
+def claim_as(flow, request, timeout_ms):
+    return Attempt(flow.cluster, *flow.rows(call("claim", request, timeout_ms)))
+
+
 def check_repeated_and_outdated_calls(flow):
     flow.submit("j", "a", backoff_ms=0)
-    first, again = (Attempt(flow, *flow.call("claim", "request", timeout)) for timeout in (LONG, 1))
+    first, again = (claim_as(flow, "request", timeout) for timeout in (LONG, 1))
     assert (again.token, again.number) == (first.token, 1)
     second = flow.claim(LONG)
-    assert (second.step, second.number, flow.inspect("j")["error"]) == ("a", 2, "timed out")
-    running = flow.inspect("j")
+    assert (second.step, second.number, inspect(flow, "j")["error"]) == ("a", 2, "timed out")
+    running, deadline = inspect(flow, "j"), timer_of(flow, "j")
     first.write("RPUSH", "effects", "first")
     first.commit(None)
     first.fail("late")
-    assert not first.extend(LONG) and flow.inspect("j") == running
-    assert second.extend(2 * LONG) and flow.inspect("j")["due"] >= running["due"] + LONG
+    assert not first.extend(LONG) and (inspect(flow, "j"), timer_of(flow, "j")) == (running, deadline)
+    assert second.extend(3 * LONG) and timer_of(flow, "j")["due"] > deadline["due"] + LONG
     second.write("RPUSH", "effects", "second", b"binary\0")
     second.commit(Next("b"))
-    third = Attempt(flow, *flow.call("claim", "request", LONG))  # a delayed duplicate of the first request
+    third = claim_as(flow, "request", LONG)  # a delayed duplicate of the first request
     for attempt in (first, second):
         attempt.commit(None)
-    assert (third.step, third.number, flow.inspect("j")["state"]) == ("b", 1, "running")
+    assert (third.step, third.number, inspect(flow, "j")["state"]) == ("b", 1, "running")
     assert flow.cluster.call("LRANGE", "effects", 0, -1) == ["second", "binary\0"]
 
 
 def check_failed_write_rolls_back(flow):
     flow.submit("j", "a", "before")
-    attempt, running = flow.claim(LONG), flow.inspect("j")
+    attempt, running, deadline = flow.claim(LONG), inspect(flow, "j"), timer_of(flow, "j")
     attempt.data = "after"
     attempt.write("SET", "text", "x")
     attempt.write("LPUSH", "text", "y")
     refused("WRONGTYPE", attempt.commit, None)
-    assert flow.cluster.call("EXISTS", "text") == 0 and flow.inspect("j") == running
+    assert flow.cluster.call("EXISTS", "text") == 0 and (inspect(flow, "j"), timer_of(flow, "j")) == (running, deadline)
 
 
 def check_backoff_and_dead_letters(flow):
-    flow.submit("é \"j\"", "a", {"big": 2 ** 70, "empty": []}, attempts=4, backoff_ms=40)
-    due = 0
-    for backoff in (40, 80, 160):
-        attempt = flow.claim(LONG)
-        assert flow.inspect(attempt.id)["due"] - LONG >= due
-        entry = flow.cluster.node.pipeline()  # one log entry, and therefore one time
-        entry.execute_command("FCALL", "workflow_fail", 4, *flow.keys, attempt.id, attempt.token, "no")
-        entry.eval("return redis.call('TIME')", 0)  # outside a script, TIME is the node's own clock
-        seconds, microseconds = map(int, entry.execute()[1])
-        due = flow.inspect(attempt.id)["due"]
-        delay = due - (seconds * 1000 + microseconds // 1000)
-        assert backoff <= delay <= 1.5 * backoff, (backoff, delay)
+    job_id, data = "é \"j'", {"big": 2 ** 70, "empty": []}
+    flow.submit(job_id, "a", data, attempts=4, backoff_ms=LONG // 8)
+    for backoff in (LONG // 8, LONG // 4, LONG // 2):
+        flow.claim(LONG).fail("no")
+        job = inspect(flow, job_id)
+        delay = timer_of(flow, job_id)["due"] - job["since"]
+        assert job["state"] == "waiting" and backoff - 1000 < delay < 1.5 * backoff + 1000, (backoff, delay)
+        assert flow.rows(call("claim", "request", LONG)) == []
+        flow.rows(call("expire", job_id))  # as the timer would
     flow.claim(LONG).fail("é" * 2000)
-    [job_id] = flow.dead_letters()
-    job = flow.inspect(job_id)
-    assert (job["state"], job["error"], job["data"]) == ("dead", "é" * 1000, {"big": 2 ** 70, "empty": []})
-    assert flow.dead_letters(offset=1) == [] and flow.call("claim", "request", LONG) == -1
-    flow.retry(job_id)
-    assert flow.dead_letters() == [] and flow.claim(LONG).number == 1
+    job = inspect(flow, job_id)
+    assert (job["state"], job["error"], job["data"], timer_of(flow, job_id)) == ("dead", "é" * 1000, data, None)
+    flow.rows(call("retry", job_id, job["claims"]))
+    assert flow.claim(LONG).number == 1
 
 
 def check_retry_is_idempotent_and_jobs_are_deleted(flow):
     flow.submit("dead", "a", attempts=1, keep_ms=1)
-    for resumed in (1, 0):
+    for state in ("ready", "dead"):
         flow.claim(LONG).fail("no")
-        assert flow.call("retry", "dead", 1) == resumed
-    flow.cancel("dead")
+        flow.rows(call("retry", "dead", 1))
+        assert inspect(flow, "dead")["state"] == state
+    flow.rows(call("cancel", "dead"))
     flow.submit("done", "a", keep_ms=1)
     flow.claim(LONG).commit(None)
     flow.submit("running", "a", keep_ms=1)
     attempt = flow.claim(LONG)
-    flow.cancel("running")
+    flow.rows(call("cancel", "running"))
     attempt.write("SET", "canceled", 1)
     attempt.commit(Next("b"))
-    wait_for("the deletion", lambda: flow.cluster.call("EXISTS", *flow.keys[:3], "canceled") == 0)
-    assert flow.inspect("done") is None and flow.cluster.call("LLEN", flow.keys[3]) == 1
+    wait_for("the deletion", lambda: flow.jobs("true") == [])
+    assert flow.cluster.call("EXISTS", "canceled") == 0 and flow.cluster.call("HF.TIMER", "LIST", 0)[1] == []
 
 
 def check_idle_worker_blocks(flow):
@@ -189,40 +204,36 @@ def check_idle_worker_blocks(flow):
             calls.append(words[0])
             return super().call(*words)
 
-    idle = Workflow(Counting(flow.cluster.addresses), flow.keys[0].removesuffix(":jobs"))
+    idle = Workflow(Counting(flow.cluster.addresses))
     thread = threading.Thread(target=lambda: claimed.append(idle.claim(LONG)), daemon=True)
     began = time.monotonic()
     thread.start()
     wait_for("the worker to block", lambda: "BLPOP" in calls)
-    assert flow.cluster.call("EXISTS", flow.keys[3]) == 0
+    submitted = time.monotonic()
     flow.submit("j", "a", delay_ms=300)
     wait_for("the timer", lambda: claimed)
-    assert len(calls) <= 11 + 2 * ((time.monotonic() - began) // 5), calls
+    assert time.monotonic() - submitted > 0.15, "the job did not wait"
+    assert len(calls) <= 3 + 2 * ((time.monotonic() - began) // 5), calls
 
 
 def check_bad_arguments(flow):
-    refused("id and step must not be empty", flow.submit, "", "a")
-    for option, value in (("delay_ms", -1), ("delay_ms", "nan"), ("attempts", 0), ("keep_ms", 10 ** 13),
-                          ("backoff_ms", 1.5)):
-        refused(f"{option.removesuffix('_ms')} must be an integer", flow.submit, "j", "a", **{option: value})
-    refused("count must be an integer from 1 to 1000", flow.dead_letters, count=1001)
-    refused("the arguments request timeout", flow.call, "claim")
-    refused("takes the keys", flow.cluster.call, "FCALL", "workflow_inspect", 0, "j")
-    assert flow.cluster.call("EXISTS", *flow.keys) == 0
-    flow.submit("j", "a")
-    commit = ("commit", "j", flow.claim(LONG).token, "null", "", 0)
-    refused("too few arguments", flow.call, *commit, "SET", 1, keys=["k"])
-    refused("has no key", flow.call, *commit, "SET", 1, "v")
-    refused("at most 1000 writes", flow.call, *commit, keys=["k"] * 1001)
+    refused("CHECK constraint failed: id", flow.submit, "", "a")
+    for option, value in (("attempts", 0), ("keep_ms", -1), ("backoff_ms", "soon")):
+        refused(option, flow.submit, "j", "a", **{option: value})
+    refused("FUNCTION_ERROR", flow.submit, "j", "a", delay_ms="soon")
+    assert flow.jobs("true") == [] and flow.cluster.call("EXISTS", WAKE) == 0
 
 
-def test_library():
+def test_functions():
     with Dev() as dev:
-        cluster = dev.client()
-        cluster.load(LIBRARY)
+        flow = install(dev)
         for check in (check_repeated_and_outdated_calls, check_failed_write_rolls_back, check_backoff_and_dead_letters,
                       check_retry_is_idempotent_and_jobs_are_deleted, check_idle_worker_blocks, check_bad_arguments):
-            check(Workflow(cluster, check.__name__))
+            check(flow)
+            for job in flow.jobs("true"):
+                flow.cluster.call("HF.TIMER", "CANCEL", f"{{workflow}}:job:{job['id']}")
+            flow.rows(statement("SQL.EXEC", "DELETE FROM jobs"))
+            flow.cluster.call("DEL", WAKE)
 
 
 def test_page():
