@@ -25,7 +25,7 @@ from releases import TOP
 def test_examples_for_clients():
     up = "deploy/cluster up; until holdfast status | grep 'feature level [3-9]'; do sleep 0.05; done"
     for name in ("use/clients.md", "use/consistency.md", "use/sessions.md", "use/locks.md", "use/transactions.md",
-                 "use/scripts.md", "operate/cli.md", "operate/cli-topics.md", "operate/cli-sql.md",
+                 "use/scripts.md", "use/timers.md", "operate/cli.md", "operate/cli-topics.md", "operate/cli-sql.md",
                  "operate/import-export.md"):
         check(name, before=up, is_exact=True)
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The README and the tutorial: saves the programs of the page, types its commands, and compares their output.
+"""The pages with programs, such as the tutorial: saves the programs, types the commands, and compares their output.
 Usage: HOLDFASTD=build/holdfastd test_tutorial.py [NAME ...]
 
 The format is that of test_docs.py. In addition, a block that begins with a file's name in a comment is that file, and
@@ -16,7 +16,7 @@ from shells import Shell
 
 MODULES = Path(TOP, "tests/clients/node_modules")
 PARTS = re.compile(r"(?ms)^```\w*\n(.*?)^```$|^<!-- run: (.*?) -->$")
-FILE = re.compile(r"(?:#|//) ([\w/]+\.\w+)\n")
+FILE = re.compile(r"(?:#|//|--) ([\w/]+\.\w+)\n")
 ORDERS_ARRIVE = 'while [ "$(holdfast cli --tenant shop GET sold:book)" = 1 ]; do sleep 0.2; done'
 
 
@@ -71,7 +71,9 @@ class Reader(Page):
             if hidden:
                 self.shell.run(hidden)
             elif file := FILE.match(block):
-                Path(self.shell.dir, file[1]).write_text(block)
+                path = Path(self.shell.dir, file[1])
+                path.parent.mkdir(exist_ok=True)
+                path.write_text(block)
             else:
                 assert block.startswith("$ "), f"this block is neither a file nor commands:\n{block}"
                 self.block(block.splitlines())
@@ -93,6 +95,14 @@ def follow(name, language, leader=1):
 
 def test_page_readme():
     follow("../README.md", "Python")
+
+
+def test_functions_in_the_guide():
+    follow("use/state-machine.md", "Lua")
+
+
+def test_functions_in_their_reference():
+    follow("use/functions.md", "Lua")
 
 
 def test_page_in_python():
