@@ -75,6 +75,7 @@ static void on_feed(void *data, struct hf_slice records)
         case HF_FEED_ENTRY:
         case HF_FEED_BROKER:
         case HF_FEED_APPEND:
+        case HF_FEED_PART:
             break;
         }
     }

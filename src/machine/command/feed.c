@@ -183,6 +183,25 @@ void hf_feed_append(struct hf_feed *f, uint32_t records, uint32_t bytes)
     hf_buf_put_u32(&f->records, bytes);
 }
 
+static void put_part(struct hf_feed *f, const void *address, struct hf_slice payload)
+{
+    if (!f || !(f->wants & HF_FEED_PARTS))
+        return;
+    begin(f, HF_FEED_PART);
+    hf_buf_put_u64(&f->records, (uintptr_t)address);
+    hf_buf_put_slice(&f->records, payload);
+}
+
+void hf_feed_part(struct hf_feed *f, const void *address)
+{
+    put_part(f, address, hf_slice(NULL, 0));
+}
+
+void hf_feed_produced(struct hf_feed *f, struct hf_slice payload)
+{
+    put_part(f, NULL, payload);
+}
+
 void hf_feed_user(struct hf_feed *f, struct hf_slice name, struct hf_slice text)
 {
     if (!f)
@@ -243,6 +262,10 @@ bool hf_feed_next(struct hf_reader *in, uint64_t *index, struct hf_feed_record *
         case HF_FEED_APPEND:
             out->append.records = hf_read_u32(in);
             out->append.bytes = hf_read_u32(in);
+            return true;
+        case HF_FEED_PART:
+            out->part.address = (uintptr_t)hf_read_u64(in);
+            out->part.payload = hf_read_slice(in);
             return true;
         case HF_FEED_GAP:
         case HF_FEED_REPORTERS:

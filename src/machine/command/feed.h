@@ -13,6 +13,7 @@ enum hf_feed_wants {
     HF_FEED_READY = 1 << 0,    /* keys that commands can wait for: lists, sorted sets, streams */
     HF_FEED_KEYS = 1 << 1,     /* all keys */
     HF_FEED_MESSAGES = 1 << 2, /* PUBLISH */
+    HF_FEED_PARTS = 1 << 3,    /* for `holdfast log` */
 };
 
 enum hf_feed_kind {
@@ -23,6 +24,7 @@ enum hf_feed_kind {
     HF_FEED_REPORTERS = 5, /* a node's session for subscriber counts began or ended; always produced */
     HF_FEED_BROKER = 6,    /* a partition, group or transaction has changed; always produced */
     HF_FEED_APPEND = 7,    /* the size of a batch that was appended to a topic; always produced */
+    HF_FEED_PART = 8,      /* a part of a command has run, and was not undone */
 };
 
 struct hf_feed {
@@ -48,6 +50,10 @@ struct hf_feed_record {
     struct {
         uint32_t records, bytes;
     } append;
+    struct {
+        uintptr_t address;
+        struct hf_slice payload;
+    } part;
     uint64_t origin; /* KEY: the client that made the change (hf_carrier), 0 = unknown */
 };
 
@@ -63,6 +69,11 @@ void hf_feed_reporters(struct hf_feed *f);
 void hf_feed_broker(struct hf_feed *f, struct hf_slice name);
 /* f may be NULL. */
 void hf_feed_append(struct hf_feed *f, uint32_t records, uint32_t bytes);
+/* Reports a nested command, a row of hf_commands or a change of pages by its address in the entry. f may be NULL. */
+void hf_feed_part(struct hf_feed *f, const void *address);
+/* Reports a successful HF.PRODUCE as a part with the address 0, since that of a script is not in the entry. Likewise.
+ */
+void hf_feed_produced(struct hf_feed *f, struct hf_slice payload);
 /* Records the new text of a user ("" = deleted), regardless of `wants`. f may be NULL. */
 void hf_feed_user(struct hf_feed *f, struct hf_slice name, struct hf_slice text);
 

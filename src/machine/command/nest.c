@@ -321,6 +321,7 @@ void hf_apply_nested(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_re
         in->failed = true;
         return;
     }
+    hf_feed_part(cx->feed, payload.ptr);
     switch (op) {
     case HF_OP_READ:
         apply_read(cx, &inner, out);

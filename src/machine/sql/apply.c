@@ -270,6 +270,7 @@ static bool commit(struct hf_apply_ctx *cx, const struct hf_pages_change *change
     if (runs && !sql_apply_commands(cx, commands, in, error))
         return false;
     (void)hf_store_pages_patch(cx->store, change);
+    hf_feed_part(cx->feed, change->diffs.ptr);
     if (rows.failed || (events.len != 0 && !hf_sql_triggers_apply(cx, events)))
         in->failed = true;
     return true;

@@ -286,6 +286,7 @@ bool sql_apply_commands(struct hf_apply_ctx *cx, struct hf_slice commands, struc
     hf_store_select(cx->store, 0);
     saved = hf_apply_save(cx);
     while (!has_failed && hf_store_fits(cx->store, 0) && hf_sql_next_command(&rows, &words)) {
+        hf_feed_part(cx->feed, words.at[0].ptr);
         apply_command(&b, &words);
         has_failed = hf_reply_first_tag(hf_buf_slice(&b.reply.buf)) == HF_REPLY_ERROR;
     }

@@ -9,7 +9,8 @@
  *   creation   bytes name, bytes source (may be empty), u64 limit
  *   switches   nothing, or u8 on and u8 off (store/pages.h), which need HF_LEVEL_TRIGGERS
  *   ticket     u64 session, u64 seq, u16 seq minus the lowest unacknowledged one (65535 = unchanged), u64 hash
- *   summary    bytes: the statements, for `holdfast log` (pipeline/summary.h); empty if only free pages change */
+ *   summary    bytes: the statements, for `holdfast log` (pipeline/summary.h); empty if only free pages change.
+ *              A call with several results has u8 HF_SQL_SUMMARIES and then the summary of each */
 #ifndef HF_SQL_OPS_H
 #define HF_SQL_OPS_H
 
@@ -35,6 +36,7 @@ enum hf_sql_op {
     HF_OP_SQL_MIGRATIONS,                          /* u64 realm, bytes: the value of HF_REALM_MIGRATIONS_KEY; level 7 */
 };
 
+#define HF_SQL_SUMMARIES  1u
 #define HF_SQL_ONCE_BYTES 27u /* before the payload of HF_OP_SQL */
 
 #endif

@@ -361,11 +361,15 @@ TOPIC_APPLY(topic_apply_produce)
 {
     unsigned before = hf_broker_enter_to_write(cx);
     struct hf_buf batch = {0};
+    struct hf_slice payload = hf_slice(in->p, hf_reader_left(in));
+    size_t start = out->buf.len;
     struct produce r;
 
     build_batch(cx, in, &r, &batch);
     if (!in->failed)
         produce(cx, &r, hf_buf_slice(&batch), out);
+    if (out->buf.len > start && out->buf.data[start] != HF_REPLY_ERROR)
+        hf_feed_produced(cx->feed, payload);
     hf_buf_free(&batch);
     hf_store_select(cx->store, before);
 }

@@ -33,7 +33,8 @@ static void on_gate(struct hf_gate *gate, int rc)
 
 static bool only_opens(const struct hf_write_result *result)
 {
-    return result->stays_open && !result->is_conditional && hf_pages_sum_eq(result->before, result->sum);
+    return result->stays_open && !result->is_conditional && !result->has_call &&
+           hf_pages_sum_eq(result->before, result->sum);
 }
 
 enum hf_confirmation hf_confirm(struct hf_sql_writer *s, const struct hf_write *w)

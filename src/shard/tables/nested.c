@@ -16,10 +16,10 @@
 #include "command/nest.h"
 #include "coord/coord.h"
 #include "dispatch/meter.h"
-#include "pipeline/summary.h"
 #include "sql/ops.h"
 #include "store/page_set.h"
 #include "tables/fingerprints.h"
+#include "tables/summaries.h"
 
 #define REPLY_BYTES_MIN 1024u /* that a statement may return after the others have reached the limit */
 
@@ -31,6 +31,8 @@ struct instruction {
     struct hf_sql_demand demand; /* STATEMENT */
     struct hf_slice pipeline;    /* STATEMENT */
     struct hf_buf results;       /* STATEMENT: the alternatives of HF_OP_SQL_RESULTS */
+    struct hf_buf summaries;     /* STATEMENT: one slice for each of them */
+    bool is_call;                /* STATEMENT: the engine has described a call */
 };
 
 struct nested {
@@ -50,6 +52,7 @@ struct nested {
     bool is_atomic; /* `compile` is inside such a list */
     struct hf_reply *refusal;
     struct hf_buf results;
+    struct hf_buf undone; /* the summary of the last statement that was discarded */
     struct hf_reply reply;
 };
 
@@ -221,6 +224,22 @@ static uint16_t op_of_results(const struct instruction *statement)
                : HF_OP_SQL_RESULTS;
 }
 
+/* The text of any other statement is the same for all alternatives, and for none. */
+static void put_summary(const struct instruction *statement, struct hf_buf *out)
+{
+    struct hf_reader in = hf_reader(hf_buf_slice(&statement->summaries));
+    struct hf_slice first = hf_read_slice(&in);
+
+    if (!statement->is_call) {
+        summary_of_request(statement->pipeline, out);
+    } else if (hf_reader_left(&in) == 0) {
+        hf_buf_put(out, first.ptr, first.len);
+    } else {
+        hf_buf_put_u8(out, HF_SQL_SUMMARIES);
+        hf_buf_put(out, statement->summaries.data, statement->summaries.len);
+    }
+}
+
 /* Appends the `command`, with the results in place of its statements. */
 static void rewrite(struct nested *x, uint16_t op, struct hf_slice payload, struct hf_buf *out)
 {
@@ -235,7 +254,7 @@ static void rewrite(struct nested *x, uint16_t op, struct hf_slice payload, stru
     start = out->len;
     if (op == HF_OP_SQL_STATEMENT) {
         hf_buf_put_u32(out, 0);
-        hf_summary_condense(hf_sql_first_write(x->program[x->next].pipeline), out);
+        put_summary(&x->program[x->next], out);
         hf_store_u32(out->data + start, (uint32_t)(out->len - start - 4));
         hf_buf_move(out, &x->program[x->next++].results);
     } else if (read_shape(op, &in, &shape)) {
@@ -328,6 +347,14 @@ static bool fits_budget(struct nested *x, struct hf_slice diffs)
     return x->change_bytes <= bytes_max && x->page_bytes / 3 <= bytes_max;
 }
 
+static void note_summary(struct instruction *statement, struct hf_slice summary)
+{
+    bool is_call = summary_has_call(summary);
+
+    statement->is_call |= is_call;
+    hf_buf_put_slice(&statement->summaries, is_call ? summary : hf_slice_str(""));
+}
+
 /* Leaves the statement's reply in x->reply. */
 static int run_statement(struct nested *x, struct instruction *statement, struct path *path, bool is_main)
 {
@@ -352,8 +379,9 @@ static int run_statement(struct nested *x, struct instruction *statement, struct
     if (err != 0)
         return err;
     is_met = hf_sql_meets(statement->demand, hf_buf_slice(&x->results), &x->reply);
-    if (!is_met)
-        hf_engine_discard(x->engine);
+    err = is_met ? 0 : summary_discard(x->engine, statement->pipeline, &x->undone);
+    if (err != 0)
+        return err;
     err = x->has_alternatives ? fingerprints_take(&x->fingerprints, x->engine, &path->fingerprint, &change)
                               : hf_engine_take(x->engine, &change);
     if (err != 0)
@@ -371,6 +399,7 @@ static int run_statement(struct nested *x, struct instruction *statement, struct
     if (is_met)
         hf_sql_reply_statement(hf_buf_slice(&x->results), &x->reply);
     hf_sql_put_result(&statement->results, &change.pages, change.commands, hf_buf_slice(&x->reply.buf));
+    note_summary(statement, is_met ? change.summary : hf_buf_slice(&x->undone));
     x->reply_room -= x->reply.buf.len < x->reply_room ? x->reply.buf.len : x->reply_room;
     if (is_met && hf_results_parse(hf_buf_slice(&x->results), &results) == NULL)
         path->stream = results.stream;
@@ -462,11 +491,14 @@ int nested_run(struct hf_engine *engine, const struct hf_engine_caller *caller, 
                         NESTED_PATHS_MAX);
     *out = (struct nested_result){x.grows, x.is_barrier};
     fingerprints_free(&x.fingerprints);
-    for (uint32_t i = 0; i < x.n; i++)
+    for (uint32_t i = 0; i < x.n; i++) {
         hf_buf_free(&x.program[i].results);
+        hf_buf_free(&x.program[i].summaries);
+    }
     hf_free(x.program);
     hf_buf_free(&x.pages);
     hf_buf_free(&x.results);
+    hf_buf_free(&x.undone);
     hf_reply_free(&x.reply);
     return err;
 }

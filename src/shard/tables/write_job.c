@@ -4,10 +4,10 @@
 #include "base/util.h"
 #include "engine/patch.h"
 #include "pipeline/schema_events.h"
-#include "pipeline/summary.h"
 #include "script/script.h"
 #include "store/realm_pages.h"
 #include "tables/nested.h"
+#include "tables/summaries.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -70,15 +70,6 @@ static bool has_left_transaction(struct hf_results results)
         if (step.status == HF_STEP_OK && (step.flags & HF_RESULT_AUTOCOMMIT))
             return true;
     return false;
-}
-
-/* A request that has committed nothing is described by its first statement, in `scratch`. */
-static struct hf_slice summarize(const struct hf_write_job *job, struct hf_slice list, struct hf_buf *scratch)
-{
-    if (list.len != 0)
-        return list;
-    hf_summary_condense(hf_sql_first_write(job->running->pipeline), scratch);
-    return hf_buf_slice(scratch);
 }
 
 /* `rc` is the engine's result. */
@@ -164,7 +155,8 @@ static bool has_rows(struct hf_slice commands)
     return hf_reader_left(&in) != 0;
 }
 
-static void plan_change(struct hf_write_job *job)
+/* `undone` is the summary of a change that was discarded, or empty. */
+static void plan_change_after(struct hf_write_job *job, struct hf_slice undone)
 {
     struct hf_write_request *request = job->running;
     struct hf_write_result *result = &request->result;
@@ -174,8 +166,9 @@ static void plan_change(struct hf_write_job *job)
 
     if (!take_change(job, &change))
         return;
+    result->has_call = hf_pages_sum_eq(result->before, result->sum) && summary_has_call(change.summary);
     /* One step may commit and begin again, which its result does not show. */
-    result->is_private &= hf_pages_sum_eq(result->before, result->sum) && change.commands.len == 0;
+    result->is_private &= hf_pages_sum_eq(result->before, result->sum) && change.commands.len == 0 && !result->has_call;
     if (result->is_private)
         return;
     result->is_conditional = change.commands.len != 0;
@@ -187,9 +180,18 @@ static void plan_change(struct hf_write_job *job)
     result->first_ahead = change.n_pages_before + 1;
     result->is_barrier |= result->n_ahead != 0;
     change.pages.ahead_id = change.n_ahead != 0 ? request->ahead_id : 0;
-    summary = summarize(job, change.summary, &scratch);
+    summary = undone.len != 0 ? undone : change.summary;
+    if (summary.len == 0) {
+        summary_of_request(request->pipeline, &scratch);
+        summary = hf_buf_slice(&scratch);
+    }
     hf_sql_plan_commit(&result->plan, &(struct hf_sql_commit){request->sender, summary, change.pages, change.commands});
     hf_buf_free(&scratch);
+}
+
+static void plan_change(struct hf_write_job *job)
+{
+    plan_change_after(job, hf_slice(NULL, 0));
 }
 
 /* The rebuilt indexes are a change of their own, since the request may be undone or unable to send pages ahead. */
@@ -220,8 +222,10 @@ static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller
     bytes->len = 0;
     (void)hf_engine_run(job->engine, &pipeline, caller, bytes);
     if (!hf_sql_meets(request->demand, hf_buf_slice(bytes), &result->reply)) {
-        hf_engine_discard(job->engine);
-        plan_change(job);
+        int rc = summary_discard(job->engine, request->pipeline, bytes);
+
+        result->error = result->error != 0 ? result->error : rc;
+        plan_change_after(job, hf_buf_slice(bytes));
         return;
     }
     result->stays_open = hf_engine_in_transaction(job->engine);

@@ -2,6 +2,7 @@
 #include "replay/log.h"
 
 #include "base/mem.h"
+#include "base/util.h"
 #include "local/local.h"
 #include "replay/moment.h"
 #include "replay/replay.h"
@@ -29,6 +30,7 @@ struct lane {
     uint64_t next;                     /* the first one that no stretch has covered */
     size_t span;                       /* the next span, or the next range for --effects */
     bool is_incomplete;
+    bool has_failed_replay;
     /* What it prints next: an entry of the reader, or a line of the spool. */
     bool has_item;
     int64_t time_ms;
@@ -49,7 +51,8 @@ struct log {
     struct hf_moment_options options;
     const char *since, *until, *from, *to, *dir;
     struct hf_replay_options replay;
-    bool shows_effects;
+    bool shows_effects, never_replays;
+    uint64_t replayed_index; /* the last entry that the current replay has printed */
     struct log_printer printer;
     struct hf_source source;
     struct log_filter filter; /* the printer has that of its lane */
@@ -73,13 +76,16 @@ static void print_help(void)
            "ARCHIVE is a directory or an s3:// URL; the default is the cluster's archive. `holdfast import` and\n"
            "`holdfast restore` accept a position after --before. With several shards, it merges their writes by\n"
            "time, and each position begins with its shard. Passwords are never printed.\n\n"
+           "The outcome of a CALL, and the records that a script appends, are known only after they are applied. At\n"
+           "the first such command that is selected, the log is therefore replayed from the preceding base backup.\n\n"
            "The other forms read the journal of a stopped node, whose last entries may be uncommitted, and the\n"
            "entries that `holdfast recover --before` has saved.\n\n"
            "      --key PATTERN           commands that name a matching key, and FLUSHALL, FLUSHDB and SWAPDB\n"
-           "      --topic PATTERN         commands that name a matching topic\n"
+           "      --topic PATTERN         commands that name a matching topic, and the records that scripts append\n"
            "      --sql-database PATTERN  writes to a matching SQL database, including its creation and deletion\n"
            "      --command NAMES         commands with one of these names: del,unlink or \"acl setuser\" or \"z*\" or "
            "sql\n"
+           "      --function PATTERN      calls of a matching SQL function\n"
            "      --by PATTERN            commands that a matching user sent\n"
            "      --tenant NAME           commands in this tenant, and those that create, limit, restore or drop it\n"
            "      --root                  commands that are not in a tenant\n"
@@ -90,14 +96,15 @@ static void print_help(void)
            "      --dir DIR               read the journal in this data directory\n"
            "      --effects               replay the log, and print the changes of keys instead, including those by\n"
            "                              expiry, leases and scripts\n"
-           "      --tmp DIR               where --effects builds the state (default: $TMPDIR, or /var/tmp)\n"
+           "      --no-replay             never replay: calls are UNVERIFIED, and the records of scripts are missing\n"
+           "      --tmp DIR               where a replay builds the state (default: $TMPDIR, or /var/tmp)\n"
            "%s"
            "      --all                   also print internal commands, and the reads of transactions\n"
            "      --full                  do not shorten long values and commands\n"
            "      --json                  print one JSON object on each line; commands are complete\n"
            "  -q, --quiet                 print no notes and no progress on standard error\n"
            "%s\n"
-           "The first five options may be repeated. The exit status is 1 if a part of the history could not be read.\n"
+           "The first six options may be repeated. The exit status is 1 if a part of the history could not be read.\n"
            "The options of `holdfast --help` select the cluster; the --key of TLS must precede `log`.\n",
            HF_REPLAY_MEMORY_HELP, hf_source_options_help);
 }
@@ -201,8 +208,10 @@ static bool read_bounds(struct log *log)
         problem = "--effects prints only changes of keys, and cannot be combined with --topic or --all";
     else if (log->shows_effects && f->sql_databases.len != 0)
         problem = "--effects prints only changes of keys, and cannot be combined with --sql-database";
-    else if ((log->replay.tmp || log->replay.memory_mb != 0) && !log->shows_effects)
-        problem = "--tmp and --memory need --effects";
+    else if (log->shows_effects && f->functions.len != 0)
+        problem = "--effects prints only changes of keys, and cannot be combined with --function";
+    else if (log->never_replays && (log->shows_effects || log->replay.tmp || log->replay.memory_mb != 0))
+        problem = "--no-replay cannot be combined with --effects, --tmp or --memory";
     if (problem)
         hf_tool_error("%s", problem);
     return problem == NULL;
@@ -492,44 +501,92 @@ static bool on_replayed(void *data, const struct hf_replay_step *step)
 {
     struct log *log = data;
 
-    log_print_effects(&log->printer, step);
+    if (log->shows_effects)
+        log_print_effects(&log->printer, step);
+    else
+        log_print_entry(&log->printer, step->entry, step->time_ms, step);
+    log->replayed_index = step->entry->index;
     show_progress(log);
     return !should_stop(log);
 }
 
-static void print_effects(struct log *log, struct lane *l)
+static bool replay_stretch(struct log *log, struct lane *l, uint64_t first, uint64_t last)
 {
-    struct hf_moment moment = {.catalog = &l->catalog, .n_commands = HF_MOMENT_ALL_COMMANDS};
+    struct hf_moment moment = {.catalog = &l->catalog,
+                               .base = hf_archive_base_for(&l->catalog, first - 1),
+                               .index = last,
+                               .n_commands = HF_MOMENT_ALL_COMMANDS};
     struct hf_replay replay;
     char why[HF_WHY_BYTES], name[32];
-    int rc = 0;
+    int rc;
 
     log->replay.is_quiet = log->options.is_quiet;
+    log->replay.feed_wants = log->shows_effects ? HF_FEED_KEYS : HF_FEED_PARTS;
     log->replay.on_entry = on_replayed;
     log->replay.data = log;
+    log->replay.from = first;
+    log->replayed_index = first - 1;
     select_lane(log, l);
-    while (rc == 0 && !should_stop(log) && next_stretch(log, l, &log->replay.from, &moment.index)) {
-        moment.base = hf_archive_base_for(&l->catalog, log->replay.from - 1);
-        rc = hf_replay(&moment, &log->replay, &replay, why, sizeof why);
-        if (rc == 0)
-            hf_replay_end(&replay, false);
-        else if (!should_stop(log))
-            report(log, "%s%s", name_lane(l, name), why);
-    }
+    flush(log);
+    rc = hf_replay(&moment, &log->replay, &replay, why, sizeof why);
+    if (rc == 0)
+        hf_replay_end(&replay, false);
+    else if (!should_stop(log))
+        report(log, "%s%s", name_lane(l, name), why);
+    l->has_failed_replay = rc != 0;
     log->has_failed = log->has_failed || rc != 0;
+    return rc == 0;
 }
 
-/* A process replays one history at a time, so the lines wait in a file without a name. */
-static void spool_effects(struct log *log, struct lane *l)
+static void print_effects(struct log *log, struct lane *l)
 {
-    char *path = hf_asprintf("%s/holdfast-log-XXXXXX", hf_tool_tmp_dir(log->replay.tmp));
-    int fd = mkstemp(path);
+    uint64_t first, last;
 
+    while (!should_stop(log) && next_stretch(log, l, &first, &last) && replay_stretch(log, l, first, last))
+        continue;
+}
+
+/* Returns the last entry that a replay from the reader's entry reaches, or 0 if there is to be none. */
+static uint64_t replay_end(struct log *log, const struct lane *l)
+{
+    const struct hf_archive_catalog *c = &l->catalog;
+    const struct hf_log_entry *e = l->entry.entry;
+
+    for (size_t i = 0; i < c->n_ranges && !log->never_replays && !l->has_failed_replay; i++)
+        if (c->ranges[i].first_index < e->index && e->index <= c->ranges[i].last_index)
+            return log_needs_replay(&log->printer, e, l->time_ms) ? hf_min_u64(c->ranges[i].last_index, l->last) : 0;
+    return 0;
+}
+
+/* Takes the place of the reader, which later continues after the last entry that was printed, also after an error. */
+static void print_outcomes(struct log *log, struct lane *l)
+{
+    uint64_t first = l->entry.entry->index, last = replay_end(log, l);
+
+    hf_archive_reader_close(l->reader);
+    l->reader = NULL;
+    (void)replay_stretch(log, l, first, last);
+    l->next = log->replayed_index + 1;
+    l->span = 0;
+}
+
+/* A process replays one history at a time, so the lines of one of several wait in a file without a name. */
+static void print_replayed(struct log *log, struct lane *l, void (*print)(struct log *log, struct lane *l))
+{
+    char *path;
+    int fd;
+
+    if (log->n_lanes == 1) {
+        print(log, l);
+        return;
+    }
+    path = hf_asprintf("%s/holdfast-log-XXXXXX", hf_tool_tmp_dir(log->replay.tmp));
+    fd = mkstemp(path);
     l->spool = fd >= 0 && unlink(path) == 0 ? fdopen(fd, "w+") : NULL;
     if (l->spool) {
         log->printer.to = l->spool;
         log->printer.is_spooled = true;
-        print_effects(log, l);
+        print(log, l);
         log->printer.to = stdout;
         log->printer.is_spooled = false;
     }
@@ -544,15 +601,19 @@ static void advance(struct log *log, struct lane *l)
 {
     struct log_spooled head = {0};
 
-    if (!l->spool) {
-        advance_reader(log, l);
-        return;
+    if (l->spool) {
+        l->has_item = fread(&head, sizeof head, 1, l->spool) == 1;
+        l->time_ms = head.time_ms;
+        l->line_len = head.len;
+        if (ferror(l->spool))
+            log->printer.write_error = EIO;
+        if (l->has_item)
+            return;
+        (void)fclose(l->spool);
+        l->spool = NULL;
     }
-    l->has_item = fread(&head, sizeof head, 1, l->spool) == 1;
-    l->time_ms = head.time_ms;
-    l->line_len = head.len;
-    if (ferror(l->spool))
-        log->printer.write_error = EIO;
+    if (!log->shows_effects)
+        advance_reader(log, l);
 }
 
 static void print_item(struct log *log, struct lane *l)
@@ -561,8 +622,12 @@ static void print_item(struct log *log, struct lane *l)
 
     if (!l->spool) {
         select_lane(log, l);
-        log_print_entry(&log->printer, l->entry.entry, l->time_ms);
-        show_progress(log);
+        if (replay_end(log, l) != 0) {
+            print_replayed(log, l, print_outcomes);
+        } else {
+            log_print_entry(&log->printer, l->entry.entry, l->time_ms, NULL);
+            show_progress(log);
+        }
         return;
     }
     end_progress(log);
@@ -579,13 +644,9 @@ static void print_lanes(struct log *log)
 {
     struct lane *end = log->lanes + log->n_lanes, *next;
 
-    if (log->shows_effects && log->n_lanes == 1) {
-        print_effects(log, log->lanes);
-        return;
-    }
     for (struct lane *l = log->lanes; l < end && !should_stop(log); l++) {
         if (log->shows_effects)
-            spool_effects(log, l);
+            print_replayed(log, l, print_effects);
         if (!should_stop(log))
             advance(log, l);
     }
@@ -663,6 +724,10 @@ static int end_output(struct log *log)
                p->write_error ? hf_strerror(hf_err_from_errno(p->write_error)) : "");
         return HF_TOOL_FAILED;
     }
+    if (p->lacks_outcomes && !log->options.is_quiet)
+        report(log,
+               "some entries were not replayed: their calls and rows of hf_commands may not have taken effect, and "
+               "the records of their scripts are missing");
     if (p->n_unreadable != 0) {
         report(log, "%" PRIu64 " commands could not be decoded; a later release may have written them",
                p->n_unreadable);
@@ -749,6 +814,7 @@ int hf_tool_log(struct hf_tool *tool, int argc, char **argv)
         {"--topic", .needs = "a pattern", .take = take_pattern, .data = &f->topics},
         {"--sql-database", .needs = "a pattern", .take = take_pattern, .data = &f->sql_databases},
         {"--command", .needs = "the name of a command", .take = take_names, .data = &f->commands},
+        {"--function", .needs = "a pattern", .take = take_pattern, .data = &f->functions},
         {"--by", .needs = "the name of a user", .take = take_pattern, .data = &f->users},
         {"--root", .flag = &f->is_root_only},
         {"--since", .needs = "a time", .text = &log.since},
@@ -757,6 +823,7 @@ int hf_tool_log(struct hf_tool *tool, int argc, char **argv)
         {"--to", .needs = "an index or a position", .text = &log.to},
         {"--dir", .needs = "a data directory", .text = &log.dir},
         {"--effects", .flag = &log.shows_effects},
+        {"--no-replay", .flag = &log.never_replays},
         {"--tmp", .needs = "a directory", .text = &log.replay.tmp},
         HF_REPLAY_MEMORY_OPTION(&log.replay),
         {"--all", .flag = &f->shows_all},

@@ -11,6 +11,7 @@ sources = files(
   'list.c',
   'log.c',
   'log_effects.c',
+  'log_outcome.c',
   'log_print.c',
   'moment.c',
   'records.c',

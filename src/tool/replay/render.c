@@ -435,10 +435,13 @@ void render_nested(struct hf_renderer *r)
     uint16_t outer_op = r->command.op, op = hf_read_u16(&r->in);
     struct hf_slice outer_payload = r->command.payload, payload = hf_read_slice(&r->in);
     struct hf_reader outer = r->in;
+    const void *outer_part = r->command.part;
 
     if (outer.failed)
         return;
+    r->command.part = payload.ptr;
     render_command(r, op, payload);
+    r->command.part = outer_part;
     r->in = outer;
     r->command.op = outer_op;
     r->command.payload = outer_payload;
@@ -448,7 +451,15 @@ void hf_render(struct hf_renderer *r, uint16_t op, struct hf_slice payload, hf_r
 {
     r->cb = cb;
     r->data = data;
+    r->command.part = NULL;
     render_command(r, op, payload);
+}
+
+void hf_renderer_choose(struct hf_renderer *r, bool (*was_applied)(const void *data, const void *part),
+                        const void *data)
+{
+    r->was_applied = was_applied;
+    r->applied = data;
 }
 
 static void add_member(struct hf_renderer *r, const struct hf_configuration_server *server)
@@ -473,6 +484,7 @@ void hf_render_entry(struct hf_renderer *r, const struct hf_log_entry *e, hf_ren
     r->data = data;
     r->in.failed = false;
     r->command.op = 0;
+    r->command.part = NULL;
     r->command.payload = hf_slice(e->data, e->len);
     r->command.flags = HF_RENDER_INTERNAL | HF_RENDER_BY_NODE;
     if (e->type == HF_ENTRY_CONFIGURATION && hf_configuration_decode(r->command.payload, &members) == 0) {

@@ -7,7 +7,8 @@
 #include "base/secret.h"
 #include "command/nest.h"
 
-enum hf_render_kind { HF_RENDER_PLAIN, HF_RENDER_KEY, HF_RENDER_TOPIC, HF_RENDER_VALUE };
+/* HF_RENDER_CALL is the summary of a function's call, with the outcome that it had on the leader. */
+enum hf_render_kind { HF_RENDER_PLAIN, HF_RENDER_KEY, HF_RENDER_TOPIC, HF_RENDER_VALUE, HF_RENDER_CALL };
 
 enum hf_render_flags {
     HF_RENDER_INTERNAL = 1 << 0,   /* bookkeeping, or a part of a transaction that changes nothing */
@@ -15,6 +16,9 @@ enum hf_render_flags {
     HF_RENDER_ALL_KEYS = 1 << 2,   /* it affects keys that it does not name */
     HF_RENDER_UNREADABLE = 1 << 3, /* the op is unknown or its payload is malformed */
     HF_RENDER_ON_TENANT = 1 << 4,  /* its payload begins with the name of the tenant that it changes */
+    HF_RENDER_SCRIPT = 1 << 5,     /* it runs a script, whose writes are not in the log */
+    HF_RENDER_UNDONE = 1 << 6,     /* a call that ROLLBACK TO has undone */
+    HF_RENDER_DOUBTFUL = 1 << 7,   /* a call in a summary that does not list all its savepoints singly */
 };
 
 /* One command. A transaction, and a Kafka request with several records or topics, produce one for each part. */
@@ -26,6 +30,7 @@ struct hf_rendered {
     struct hf_slice sql_database; /* that it changes, which may be "default"; empty for other commands */
     uint16_t op;
     struct hf_slice payload;
+    const void *part; /* its address for hf_feed_part; NULL for a whole command */
     /* What contains it, from the outside in: "MULTI", "HF.TXN ELSE", "HF.FENCED lock 7", "Kafka". The text is quoted.
      */
     struct hf_buf via[HF_NEST_DEPTH_MAX + 1];
@@ -37,6 +42,10 @@ typedef void (*hf_render_cb)(void *data, const struct hf_rendered *command);
 
 struct hf_renderer *hf_renderer_new(void);
 void hf_renderer_free(struct hf_renderer *r);
+/* A statement inside another command has a result for each path through the conditions. The renderer shows the one for
+ * whose `part` this function returns true, and otherwise that of true conditions. The function may be NULL. */
+void hf_renderer_choose(struct hf_renderer *r, bool (*was_applied)(const void *data, const void *part),
+                        const void *data);
 void hf_render(struct hf_renderer *r, uint16_t op, struct hf_slice payload, hf_render_cb cb, void *data);
 /* Renders an entry without commands: a list of members, a barrier or a tick. */
 void hf_render_entry(struct hf_renderer *r, const struct hf_log_entry *e, hf_render_cb cb, void *data);

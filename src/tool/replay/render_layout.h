@@ -33,6 +33,8 @@ struct hf_renderer {
     struct hf_buf text;     /* the words that are not in the payload */
     struct hf_buf scratch;  /* for a row's function */
     struct hf_slice around; /* the SQL database of the transaction that is being rendered */
+    bool (*was_applied)(const void *data, const void *part);
+    const void *applied;
     /* private */
     struct hf_buf words[2], slices, kinds;
     bool is_deferring;

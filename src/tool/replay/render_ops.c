@@ -34,6 +34,7 @@
 #include "types/geohash.h"
 
 #include <inttypes.h>
+#include <strings.h>
 
 #define SCRIPT_ID_BYTES 20
 
@@ -803,6 +804,8 @@ static void sql_command(struct hf_renderer *r)
         words.at[i] = hf_read_slice(&r->in);
     row = hf_command_resolve(&words, &none);
     has_key = row != NULL && hf_command_next_key(row, &words, &key);
+    r->command.part = words.at[0].ptr;
+    r->command.flags = row != NULL && row->doc.group == HF_GROUP_SCRIPTING ? HF_RENDER_SCRIPT : 0;
     render_word(r, words.at[0], HF_RENDER_PLAIN);
     for (uint32_t i = 1; i < words.n; i++) {
         bool is_key = has_key && i == key, is_topic = i == 1 && row != NULL && row->op == OP_PRODUCE;
@@ -814,9 +817,72 @@ static void sql_command(struct hf_renderer *r)
     hf_free(words.at);
 }
 
-/* DDL is not shortened like a value. */
-static void sql_statement(struct hf_renderer *r, struct hf_summary_item item, uint32_t n_pages)
+struct savepoint {
+    struct hf_slice name;
+    size_t position; /* of the first item that ROLLBACK TO would undo */
+};
+
+/* Returns the last token of a statement, without quotes. */
+static struct hf_slice savepoint_name(struct hf_slice sql)
 {
+    struct hf_slice name = sql;
+
+    for (struct hf_slice token; (token = hf_sql_token(&sql)).len != 0;)
+        name = token;
+    return name.len >= 2 && strchr("\"'`[", name.ptr[0]) != NULL ? hf_slice(name.ptr + 1, name.len - 2) : name;
+}
+
+static bool is_same_name(struct hf_slice a, struct hf_slice b)
+{
+    return a.len == b.len && (a.len == 0 || strncasecmp((const char *)a.ptr, (const char *)b.ptr, a.len) == 0);
+}
+
+/* Appends the flags of each item, in case it is a call. A summary lists the statements that ROLLBACK TO has undone. */
+static void follow_savepoints(struct hf_reader items, struct hf_buf *flags)
+{
+    struct savepoint *stack = NULL;
+    struct hf_summary_item item;
+    bool is_inexact = false, has_rollback = false;
+    size_t n = 0;
+
+    while (hf_summary_next(&items, &item)) {
+        struct hf_slice rest = item.text, verb = hf_sql_token(&rest), name;
+        bool begins = hf_slice_is(verb, "savepoint"), undoes = hf_slice_is(verb, "rollback");
+        size_t depth = n;
+
+        hf_buf_put_u8(flags, 0);
+        is_inexact |= item.text.len == 0;
+        if (!begins && !undoes && !hf_slice_is(verb, "release"))
+            continue;
+        is_inexact |= item.count > 1 && !undoes;
+        has_rollback |= undoes;
+        name = savepoint_name(rest);
+        while (!begins && depth != 0 && !is_same_name(stack[depth - 1].name, name))
+            depth--;
+        if (begins) {
+            stack = hf_realloc(stack, ++n * sizeof *stack);
+            stack[n - 1] = (struct savepoint){name, flags->len};
+        } else if (depth == 0) {
+            is_inexact = true;
+        } else if (undoes) {
+            n = depth;
+            memset(flags->data + stack[n - 1].position, HF_RENDER_UNDONE, flags->len - stack[n - 1].position);
+            stack[n - 1].position = flags->len;
+        } else {
+            n = depth - 1;
+        }
+    }
+    if (is_inexact && has_rollback)
+        memset(flags->data, HF_RENDER_DOUBTFUL, flags->len);
+    hf_free(stack);
+}
+
+/* DDL is not shortened like a value. A call is shown even if it has changed nothing. Only the items of a list, which
+ * have a count, are written by the engine; the text of a failed statement may imitate a call. */
+static void sql_statement(struct hf_renderer *r, struct hf_summary_item item, uint32_t n_pages, unsigned call_flags)
+{
+    bool is_call = item.count != 0 && hf_has_prefix_str(item.text, HF_SUMMARY_CALL);
+    unsigned flags = r->command.flags;
     size_t start = r->text.len;
     struct hf_ddl ddl;
 
@@ -834,6 +900,9 @@ static void sql_statement(struct hf_renderer *r, struct hf_summary_item item, ui
         hf_buf_printf(&r->text, "-- pages%s", item.text.len != n ? " of" : "");
         hf_buf_put(&r->text, item.text.ptr + n, item.text.len - n);
         render_text(r, start, HF_RENDER_PLAIN);
+    } else if (is_call) {
+        r->command.flags = call_flags;
+        render_word(r, item.text, HF_RENDER_CALL);
     } else {
         render_word(r, item.text, hf_ddl_parse(item.text, &ddl) ? HF_RENDER_PLAIN : HF_RENDER_VALUE);
     }
@@ -844,6 +913,7 @@ static void sql_statement(struct hf_renderer *r, struct hf_summary_item item, ui
         render_int(r, (int64_t)item.count);
     }
     render_emit(r);
+    r->command.flags = flags;
 }
 
 /* The log has pages, so the statements are only a hint. The rows of hf_commands follow them. */
@@ -852,6 +922,7 @@ static void sql_change(struct hf_renderer *r, struct hf_slice summary, const str
 {
     struct hf_reader outer = r->in, diffs = hf_reader(change->diffs), rows = hf_reader(commands), items;
     struct hf_summary_item item = {.text = summary};
+    struct hf_buf call_flags = {0};
     struct hf_slice runs;
     uint32_t number, n_pages = 0;
 
@@ -864,11 +935,14 @@ static void sql_change(struct hf_renderer *r, struct hf_slice summary, const str
     r->in.failed = r->in.failed || diffs.failed;
     if (r->in.failed)
         return;
-    if (!hf_summary_open(summary, &items))
-        sql_statement(r, item, n_pages);
+    r->command.part = change->diffs.ptr != NULL ? change->diffs.ptr : summary.ptr; /* it may have no result */
+    if (hf_summary_open(summary, &items))
+        follow_savepoints(items, &call_flags);
     else
-        while (hf_summary_next(&items, &item))
-            sql_statement(r, item, n_pages);
+        sql_statement(r, item, n_pages, 0);
+    for (size_t i = 0; i < call_flags.len && hf_summary_next(&items, &item); i++)
+        sql_statement(r, item, n_pages, call_flags.data[i]);
+    hf_buf_free(&call_flags);
     literal(r, "hf_commands");
     render_enter(r);
     r->command.database = 0;
@@ -889,17 +963,22 @@ static void sql_commit(struct hf_renderer *r)
     (void)hf_sql_read_database(&r->in);
 }
 
-/* Shows the last alternative, which assumes that all conditions are true. */
+/* The last alternative assumes that all conditions are true. */
 static void sql_results(struct hf_renderer *r)
 {
     struct hf_slice summary = hf_read_slice(&r->in), commands = {0};
+    struct hf_reader summaries = hf_reader(summary);
     struct hf_pages_change change = {0};
+    bool has_several = hf_read_u8(&summaries) == HF_SQL_SUMMARIES, is_chosen = false;
 
-    while (has_more(r)) {
+    while (has_more(r) && !is_chosen) {
         change = hf_sql_read_change(&r->in);
         commands = hf_read_slice(&r->in);
         (void)hf_read_slice(&r->in);
+        summary = has_several ? hf_read_slice(&summaries) : summary;
+        is_chosen = r->was_applied != NULL && r->was_applied(r->applied, change.diffs.ptr);
     }
+    (void)hf_read_bytes(&r->in, hf_reader_left(&r->in));
     sql_change(r, summary, &change, commands);
 }
 
@@ -1109,12 +1188,12 @@ const struct render_row render_rows[HF_OP_LIMIT] = {
     [HF_OP_GIVE_BACK] = ROW("$ %", 16, inside),
     [HF_OP_PUBLISH] = ROW("$ bb"),
     [HF_OP_SPUBLISH] = ROW("$ bb"),
-    [HF_OP_EVAL] = ROW("$ b #k *b", SCRIPT_ID_BYTES),
-    [HF_OP_EVALSHA] = ROW("$ % #k *b", SCRIPT_ID_BYTES, script_id),
+    [HF_OP_EVAL] = ROW("$ b #k *b", SCRIPT_ID_BYTES, .flags = HF_RENDER_SCRIPT),
+    [HF_OP_EVALSHA] = ROW("$ % #k *b", SCRIPT_ID_BYTES, script_id, HF_RENDER_SCRIPT),
     [HF_OP_SCRIPT_LOAD] = ROW("$ b"),
     [HF_OP_SCRIPT_CACHE] = ROW("$ b", .flags = BOOKKEEPING),
     [HF_OP_SCRIPT_FLUSH] = ROW("$"),
-    [HF_OP_FCALL] = ROW("$ b #k *b"),
+    [HF_OP_FCALL] = ROW("$ b #k *b", .flags = HF_RENDER_SCRIPT),
     [HF_OP_FUNCTION_LOAD] = ROW("$ @0&REPLACE b", 1),
     [HF_OP_FUNCTION_DELETE] = ROW("$ b"),
     [HF_OP_FUNCTION_FLUSH] = ROW("$"),

@@ -190,7 +190,7 @@ static int apply_entry(struct run *r, const struct hf_archive_entry *e)
     if (rc == 0 && is_observed)
         r->is_ended =
             !o->on_entry(o->data, &(struct hf_replay_step){e->entry, &r->result, hf_buf_slice(&r->feed.records),
-                                                           r->feed_at, r->applier.store});
+                                                           r->feed_at, r->applier.store, e->time_ms});
     return rc;
 }
 

@@ -24,6 +24,7 @@ struct hf_replay_step {
      * records before the first and after the last offset are those of expiry. */
     const size_t *feed_at;
     struct hf_store *store; /* the state after the entry, for reading */
+    int64_t time_ms;        /* of the entry, as in the archive */
 };
 
 /* The verification of consecutive bases. Their extents are read once, and not written to files. */

@@ -220,7 +220,7 @@ static int print_entry(void *data, const struct hf_log_entry *e, int64_t time_ms
     if (e->index > p->filter.last_index || p->write_error != 0 || hf_tool_is_stopped())
         return ENOUGH;
     if (e->index >= p->filter.first_index)
-        log_print_entry(p, e, time_ms);
+        log_print_entry(p, e, time_ms, NULL);
     return 0;
 }
 
