@@ -49,7 +49,7 @@ static const struct hf_command archive_subcommands[] = {
                     "Requests a base backup of every shard now, and returns the number of the request. The attempt "
                     "has ended when bases-ended of HF.ARCHIVE STATUS reaches that number.",
                 .since = "0.3.0",
-                .complexity = "O(1); the base is O(N) with N the size of the state",
+                .complexity = "O(1); the base is O(N) in the size of the state",
                 .args = ""},
     },
     {
@@ -63,7 +63,7 @@ static const struct hf_command archive_subcommands[] = {
                     "and returns the last archived index. With several shards, it waits for a restore point, and "
                     "returns its index in shard 0.",
                 .since = "0.3.0",
-                .complexity = "O(N) with N the size of the entries that are not archived yet",
+                .complexity = "O(N) in the size of the entries that are not archived yet",
                 .args = ""},
     },
     HF_ROW_HELP("hf.archive", HF_GROUP_HOLDFAST),

@@ -26,7 +26,7 @@ static const struct hf_command check_subcommands[] = {
                 .summary = "Starts a check of all data on this node's disk, without the limit of scrub-rate, and "
                            "returns the number of the check.",
                 .since = "0.3.0",
-                .complexity = "O(1); the check is O(N) with N the size of the data directory",
+                .complexity = "O(1); the check is O(N) in the size of the data directory",
                 .args = ""},
     },
     {

@@ -28,7 +28,7 @@ static const struct hf_command compact_subcommands[] = {
                 .summary = "Starts a compaction of this node, which shrinks its database and erases deleted data from "
                            "its data directory, and returns the number of the compaction.",
                 .since = "0.3.0",
-                .complexity = "O(1); the compaction is O(N) with N the size of the live data",
+                .complexity = "O(1); the compaction is O(N) in the size of the live data",
                 .args = ""},
     },
     {

@@ -491,7 +491,7 @@ const struct hf_command hf_subcommands_client[] = {
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Describes the connections of this node.",
                 .since = "2.4.0",
-                .complexity = "O(N) with N the number of connections",
+                .complexity = "O(N) for N connections",
                 .args = "[TYPE (NORMAL | MASTER | REPLICA | PUBSUB)] [ID client-id:integer...]"},
     },
     {
@@ -502,7 +502,7 @@ const struct hf_command hf_subcommands_client[] = {
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Closes connections of this node.",
                 .since = "2.4.0",
-                .complexity = "O(N) with N the number of connections",
+                .complexity = "O(N) for N connections",
                 .args = "(old-format:string | [ID client-id:integer] [TYPE (NORMAL | MASTER | REPLICA | PUBSUB)] [USER "
                         "username:string] [ADDR address:string] [LADDR address:string] [SKIPME yes-no:string] [MAXAGE "
                         "seconds:integer])"},
@@ -515,7 +515,7 @@ const struct hf_command hf_subcommands_client[] = {
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Unblocks a client, as if its timeout had expired or with an error.",
                 .since = "5.0.0",
-                .complexity = "O(log N) with N the number of clients",
+                .complexity = "O(log N) for N clients",
                 .args = "client-id:integer [TIMEOUT | ERROR]"},
     },
     {
@@ -545,7 +545,7 @@ const struct hf_command hf_subcommands_client[] = {
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Ends CLIENT PAUSE on all nodes.",
                 .since = "6.2.0",
-                .complexity = "O(N) with N the number of connections",
+                .complexity = "O(N) for N connections",
                 .args = ""},
     },
     {
@@ -579,7 +579,7 @@ const struct hf_command hf_subcommands_client[] = {
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Turns invalidation messages for client-side caching on or off.",
                 .since = "6.0.0",
-                .complexity = "O(N) with N the number of prefixes",
+                .complexity = "O(N) for N prefixes",
                 .args = "(ON | OFF) [REDIRECT client-id:integer] [PREFIX prefix:string]... [BCAST] [OPTIN] [OPTOUT] "
                         "[NOLOOP]"},
     },
@@ -591,7 +591,7 @@ const struct hf_command hf_subcommands_client[] = {
         .doc = {.group = HF_GROUP_CONNECTION,
                 .summary = "Returns the tracking settings of this connection.",
                 .since = "6.2.0",
-                .complexity = "O(N) with N the number of prefixes",
+                .complexity = "O(N) for N prefixes",
                 .args = ""},
     },
     {

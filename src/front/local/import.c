@@ -157,7 +157,7 @@ static const struct hf_command subcommands[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Defines a fieldset, a list of field names for HIMPORT SET on this connection.",
                 .since = "8.10.0",
-                .complexity = "O(N log N) with N the number of fields",
+                .complexity = "O(N log N) for N fields",
                 .args = "fieldset-name:string field:string..."},
     },
     {
@@ -169,7 +169,7 @@ static const struct hf_command subcommands[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Creates or replaces a hash with the fields of a fieldset and the given values.",
                 .since = "8.10.0",
-                .complexity = "O(N log N) with N the number of fields",
+                .complexity = "O(N log N) for N fields",
                 .args = "key:key fieldset-name:string value:string..."},
     },
     {
@@ -191,7 +191,7 @@ static const struct hf_command subcommands[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Deletes all fieldsets of this connection and returns their number.",
                 .since = "8.10.0",
-                .complexity = "O(N) with N the number of fieldsets",
+                .complexity = "O(N) for N fieldsets",
                 .args = ""},
     },
     HF_ROW_HELP("himport", HF_GROUP_HASH),

@@ -614,7 +614,7 @@ const struct hf_command hf_subcommands_command[] = {
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Describes the named commands, or all commands.",
                 .since = "2.8.13",
-                .complexity = "O(N) with N the number of commands",
+                .complexity = "O(N) for N commands",
                 .args = "[command-name:string...]"},
     },
     {
@@ -625,7 +625,7 @@ const struct hf_command hf_subcommands_command[] = {
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns the documentation of the named commands, or of all commands.",
                 .since = "7.0.0",
-                .complexity = "O(N) with N the number of commands",
+                .complexity = "O(N) for N commands",
                 .args = "[command-name:string...]"},
     },
     {
@@ -636,7 +636,7 @@ const struct hf_command hf_subcommands_command[] = {
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns the names of all commands, or of those that match a filter.",
                 .since = "7.0.0",
-                .complexity = "O(N) with N the number of commands",
+                .complexity = "O(N) for N commands",
                 .args = "[FILTERBY (MODULE module-name:string | ACLCAT category:string | PATTERN pattern:pattern)]"},
     },
     {
@@ -648,7 +648,7 @@ const struct hf_command hf_subcommands_command[] = {
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Extracts the key names from a complete command.",
                 .since = "2.8.13",
-                .complexity = "O(N) with N the number of arguments",
+                .complexity = "O(N) for N arguments",
                 .args = "command:string [arg:string...]"},
     },
     {
@@ -660,7 +660,7 @@ const struct hf_command hf_subcommands_command[] = {
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Extracts the key names and their access flags from a complete command.",
                 .since = "7.0.0",
-                .complexity = "O(N) with N the number of arguments",
+                .complexity = "O(N) for N arguments",
                 .args = "command:string [arg:string...]"},
     },
     HF_ROW_HELP("command", HF_GROUP_SERVER),

@@ -332,7 +332,7 @@ static const struct hf_command member_subcommands[] = {
                            "and lag in log entries (nil where only the leader knows), level (nil until heard), "
                            "zone, zone-critical (the loss of that zone would cost the majority), lag-ms, spare.",
                 .since = "0.1.0",
-                .complexity = "O(N) with N the number of members",
+                .complexity = "O(N) for N members",
                 .args = ""},
     },
     {
@@ -459,7 +459,7 @@ static const struct hf_command backup_subcommands[] = {
                  "options, the copy has only that tenant's data, with all records; the node must belong to its shard. "
                  "WHOLE after the name selects the state of that shard instead, which needs no disk space.",
              .since = "0.1.0",
-             .complexity = "O(N) with N the size of the state",
+             .complexity = "O(N) in the size of the state",
              .args = "[STALE] [RECORDS (NONE | LOCAL | ALL)] [TENANT name [WHOLE]]"},
     },
     {
@@ -470,7 +470,7 @@ static const struct hf_command backup_subcommands[] = {
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Returns up to count bytes of a copy, starting at an offset.",
                 .since = "0.1.0",
-                .complexity = "O(N) with N the number of bytes",
+                .complexity = "O(N) for N bytes",
                 .args = "id:integer offset:integer count:integer"},
     },
     {
@@ -497,7 +497,7 @@ static const struct hf_command backup_subcommands[] = {
                            "send them CANCEL, and begin again with another id. For a partial backup, add WITHOUT and "
                            "the omitted shards to PREPARE and MAKE.",
                 .since = "0.4.0",
-                .complexity = "START is O(N) with N the size of the state",
+                .complexity = "START is O(N) in the size of the state",
                 .args = "(PREPARE | MAKE | START | CANCEL) id:integer [RECORDS (NONE | LOCAL | ALL)] [WITHOUT "
                         "shard:integer...]"},
     },

@@ -187,7 +187,7 @@ const struct hf_command hf_commands_observe[] = {
                            "ten seconds: commands and errors per second, clients, bytes, lag, clock, and the latency "
                            "of each stage in microseconds. A value that was not measured is nil.",
                 .since = "0.2.0",
-                .complexity = "O(N) with N the number of rows",
+                .complexity = "O(N) for N rows",
                 .args = "[seconds:integer]"},
     },
     {
@@ -200,7 +200,7 @@ const struct hf_command hf_commands_observe[] = {
                            "default, with their estimated reads and writes per second. The leader adds those of "
                            "hf_commands.",
                 .since = "0.2.0",
-                .complexity = "O(N log N) with N the number of counted keys, a few hundred",
+                .complexity = "O(N log N) for N counted keys, a few hundred",
                 .args = "[count:integer]"},
     },
     {
@@ -215,7 +215,7 @@ const struct hf_command hf_commands_observe[] = {
                            "has the first count names (default 10, at most 100) by requests, by bytes and by run time. "
                            "NODES lists the nodes of all shards instead, beginning with this one.",
                 .since = "0.5.0",
-                .complexity = "O(N log N) with N the number of counted names, a few hundred",
+                .complexity = "O(N log N) for N counted names, a few hundred",
                 .args = "[count:integer | NODES]"},
     },
     {
@@ -228,7 +228,7 @@ const struct hf_command hf_commands_observe[] = {
                            "largest topics, tables and SQL databases that the user may read (ten by default), the "
                            "reasons for which writes are refused, and the lost triggers.",
                 .since = "0.4.0",
-                .complexity = "O(N) with N the number of topics and tables",
+                .complexity = "O(N) for N topics and tables",
                 .args = "[count:integer]"},
     },
     {.name = NULL},

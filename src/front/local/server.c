@@ -426,7 +426,7 @@ static const struct hf_command config_subcommands[] = {
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns the settings whose names match the patterns.",
                 .since = "2.0.0",
-                .complexity = "O(N) with N the number of settings",
+                .complexity = "O(N) for N settings",
                 .args = "parameter:string..."},
     },
     {
@@ -440,7 +440,7 @@ static const struct hf_command config_subcommands[] = {
                 .summary = "Changes settings permanently while the node runs, on this node or on all nodes, depending "
                            "on the setting.",
                 .since = "2.0.0",
-                .complexity = "O(N) with N the number of settings given",
+                .complexity = "O(N) for N settings given",
                 .args = "(parameter:string value:string)..."},
     },
     {
@@ -451,7 +451,7 @@ static const struct hf_command config_subcommands[] = {
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Resets the statistics of this node.",
                 .since = "2.0.0",
-                .complexity = "O(N) with N the number of fields",
+                .complexity = "O(N) for N fields",
                 .args = ""},
     },
     {
@@ -682,7 +682,7 @@ const struct hf_command hf_commands_server[] = {
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Describes all commands.",
                 .since = "2.8.13",
-                .complexity = "O(N) with N the number of commands",
+                .complexity = "O(N) for N commands",
                 .args = ""},
     },
     {

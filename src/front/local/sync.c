@@ -61,7 +61,7 @@ const struct hf_command hf_commands_sync[] = {
                            "file contains every write that was "
                            "acknowledged before. No stream of commands follows.",
                 .since = "0.3.0",
-                .complexity = "O(N) with N the size of the state",
+                .complexity = "O(N) in the size of the state",
                 .args = ""},
     },
     {.name = NULL},

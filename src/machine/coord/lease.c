@@ -337,7 +337,7 @@ static const struct hf_command lease_subcommands[] = {
                 .summary = "Attaches keys to a lease, replacing their expiry. Returns the number of the given keys "
                            "that now have the lease.",
                 .since = "0.1.0",
-                .complexity = "O(N) with N the number of keys",
+                .complexity = "O(N) for N keys",
                 .args = "lease:integer key:key..."},
     },
     {
@@ -350,7 +350,7 @@ static const struct hf_command lease_subcommands[] = {
                 .summary = "Returns a map that describes a lease (id, ttl-ms, remaining-ms, and up to count keys, "
                            "default 1000), or nil if it has ended.",
                 .since = "0.1.0",
-                .complexity = "O(N) with N the number of keys returned",
+                .complexity = "O(N) for N keys returned",
                 .args = "lease:integer [COUNT count:integer]"},
     },
     {
@@ -361,7 +361,7 @@ static const struct hf_command lease_subcommands[] = {
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Returns up to count ids of leases (default 1000) in ascending order, starting from an id.",
                 .since = "0.1.0",
-                .complexity = "O(N) with N the number of ids returned",
+                .complexity = "O(N) for N ids returned",
                 .args = "[FROM lease:integer] [COUNT count:integer]"},
     },
     HF_ROW_HELP("hf.lease", HF_GROUP_HOLDFAST),

@@ -426,7 +426,7 @@ static const struct hf_command session_subcommands[] = {
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Ends a session and deletes its stored replies. Returns 1, or 0 if it had already ended.",
                 .since = "0.1.0",
-                .complexity = "O(N) with N the number of replies kept",
+                .complexity = "O(N) for N replies kept",
                 .args = "session:integer"},
     },
     {
@@ -452,7 +452,7 @@ static const struct hf_command session_subcommands[] = {
                 .summary =
                     "Returns up to count ids of sessions (default 1000) in ascending order, starting from an id.",
                 .since = "0.1.0",
-                .complexity = "O(N) with N the number of ids returned",
+                .complexity = "O(N) for N ids returned",
                 .args = "[FROM session:integer] [COUNT count:integer]"},
     },
     HF_ROW_HELP("hf.session", HF_GROUP_HOLDFAST),

@@ -932,7 +932,7 @@ const struct hf_command hf_commands_txn[] = {
         .doc = {.group = HF_GROUP_TRANSACTIONS,
                 .summary = "Discards the queued commands and unwatches all keys.",
                 .since = "2.0.0",
-                .complexity = "O(N) with N the number of queued commands",
+                .complexity = "O(N) for N queued commands",
                 .args = ""},
     },
     {
@@ -944,7 +944,7 @@ const struct hf_command hf_commands_txn[] = {
         .doc = {.group = HF_GROUP_TRANSACTIONS,
                 .summary = "Makes the next EXEC of this connection run only if these keys have not changed.",
                 .since = "2.2.0",
-                .complexity = "O(N) with N the number of keys",
+                .complexity = "O(N) for N keys",
                 .args = "key:key..."},
     },
     {
@@ -992,7 +992,7 @@ const struct hf_command hf_commands_txn[] = {
                            "preceded by its number of words. With ATOMIC, a LOCK condition or a write that Redis "
                            "lacks, any error undoes the whole transaction.",
                 .since = "0.1.0",
-                .complexity = "O(N) with N the number of conditions, and that of the commands",
+                .complexity = "O(N) for N conditions, plus the commands",
                 .args = "[ATOMIC] [IF (conditions:integer condition:string...)] THEN (commands:integer (words:integer "
                         "command:string...)...) [ELSE (commands:integer (words:integer command:string...)...)]"},
     },

@@ -466,7 +466,7 @@ const struct hf_command hf_commands_dump[] = {
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Serializes the value of a key in the Redis format, for RESTORE.",
                 .since = "2.6.0",
-                .complexity = "O(N) with N the size of the value",
+                .complexity = "O(N) in the size of the value",
                 .args = "key:key"},
     },
     {
@@ -484,7 +484,7 @@ const struct hf_command hf_commands_dump[] = {
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Creates a key from the output of DUMP in Holdfast or Redis.",
                 .since = "2.6.0",
-                .complexity = "O(N log N) with N the number of elements",
+                .complexity = "O(N log N) for N elements",
                 .args = "key:key ttl:integer serialized-value:string [REPLACE] [ABSTTL] [IDLETIME seconds:integer] "
                         "[FREQ frequency:integer]"},
     },
@@ -502,7 +502,7 @@ const struct hf_command hf_commands_dump[] = {
                 .summary = "Runs RESTORE with ABSTTL for each key, and returns the 0-based number and the error of "
                            "those that fail. It needs the permission for RESTORE.",
                 .since = "0.7.0",
-                .complexity = "O(N log N) with N the number of elements",
+                .complexity = "O(N log N) for N elements",
                 .args = "(KEEP | REPLACE) (key:key unix-time-milliseconds:integer serialized-value:string)..."},
     },
     {.name = NULL},

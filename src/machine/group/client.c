@@ -609,7 +609,7 @@ static const struct hf_command subcommands[] = {
         .read = read_offsets,
         .visit = visit_reader,
         .slot = group_slot_of_subcommand,
-        GROUP_DOC("O(N log N) with N the number of the group's offsets", "group:string [topic:string]",
+        GROUP_DOC("O(N log N) for N offsets", "group:string [topic:string]",
                   "Returns a map for each committed offset of a group: topic, partition, offset, end, lag, the time "
                   "of the commit, and metadata. The end and the lag are -1 if the partition's shard is unreachable."),
     },
@@ -620,7 +620,7 @@ static const struct hf_command subcommands[] = {
         .flags = HF_CMD_READ | HF_CMD_EVERY_SHARD | HF_CMD_TENANT,
         .read = read_list,
         .visit = visit_list,
-        GROUP_DOC("O(N log N) with N the number of groups and offsets", "[prefix:string]",
+        GROUP_DOC("O(N log N) for N groups and offsets", "[prefix:string]",
                   "Returns a map for each group, or each whose name has a prefix: name, state, members and lag."),
     },
     {
@@ -631,7 +631,7 @@ static const struct hf_command subcommands[] = {
         .read = read_describe,
         .visit = visit_reader,
         .slot = group_slot_of_subcommand,
-        GROUP_DOC("O(N log N) with N the number of the group's members and offsets", "group:string",
+        GROUP_DOC("O(N log N) for N members and offsets", "group:string",
                   "Returns a map that describes a group and its members with their partitions, or nil."),
     },
     {
@@ -647,7 +647,7 @@ static const struct hf_command subcommands[] = {
         .audit = {HF_AUDIT_TOPICS, 2, 2, 0, false},
         .visit = group_visit_commit,
         .slot = group_slot_of_subcommand,
-        GROUP_DOC("O(N) with N the number of partitions",
+        GROUP_DOC("O(N) for N partitions",
                   "group:string topic:string [PARTITION partition:integer] (FIRST | END | OFFSET offset:integer | "
                   "SHIFT delta:integer)",
                   "Moves the offsets of a group without members, within the range of each partition. Returns the new "
@@ -665,8 +665,7 @@ static const struct hf_command subcommands[] = {
         .audit = {HF_AUDIT_TOPICS, 2, 1, 0, false},
         .visit = visit_delete,
         .slot = group_slot_of_subcommand,
-        GROUP_DOC("O(1); with TOPIC, O(N log N) with N the number of the group's offsets",
-                  "group:string [TOPIC topic:string]",
+        GROUP_DOC("O(1); with TOPIC, O(N log N) for N offsets", "group:string [TOPIC topic:string]",
                   "Deletes a group without members, and returns 1, or 0 if it does not exist. With TOPIC, deletes "
                   "only its offsets in that topic, and returns their number."),
     },

@@ -27,12 +27,12 @@ static void operate(struct hf_operation *op, const struct hf_operator_ops *ops, 
 
 static const struct hf_command subcommands[] = {
     {SUBCOMMAND("list", 2),
-     DOC("O(N) with N the number of nodes", "",
+     DOC("O(N) for N nodes", "",
          "Returns a map: version, operator (the owner of the lock), split (the one in progress), shards (each with its "
          "slots, state, size and nodes) and idle (the nodes without a shard). A shard that does not reply within 2 "
          "seconds is listed as unreachable.")},
     {SUBCOMMAND("map", 2),
-     HF_DOC(HF_GROUP_HOLDFAST, "0.5.0", "O(N) with N the number of nodes", "",
+     HF_DOC(HF_GROUP_HOLDFAST, "0.5.0", "O(N) for N nodes", "",
             "Returns the newest map that this node knows, in an internal format for holdfast recover, or null.")},
     {SUBCOMMAND("assign", 4), AUDITED,
      DOC("One change of the map", "node:string shard:integer", "Makes an idle node a learner of a shard.")},
@@ -48,7 +48,7 @@ static const struct hf_command subcommands[] = {
      DOC("One change of the map", "node:string", "Withdraws the assignment of a node that has not joined its shard.")},
     {SUBCOMMAND("check", 2),
      HF_DOC(
-         HF_GROUP_HOLDFAST, "0.5.0", "O(N) with N the number of different commands", "",
+         HF_GROUP_HOLDFAST, "0.5.0", "O(N) for N different commands", "",
          "Lists the commands that this node has seen with one shard, and that would fail with several. Each is a map "
          "of command, count, last-time, the flags fails-spread, fails-together, divisible and warning, and examples "
          "(users and keys). The list survives restarts, and CONFIG RESETSTAT clears it.")},

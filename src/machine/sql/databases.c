@@ -555,17 +555,17 @@ static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct
 static const struct hf_command subcommands[] = {
     {WRITE("create", HF_OP_SQL_CREATE, -3, HF_CMD_DENYOOM, plan_create, apply_create), .visit = visit_create,
      .slot = slot_of_create,
-     DOC("O(log N) with N the number of databases, plus the size of the source",
+     DOC("O(log N) for N databases, plus the size of the source",
          "name:string [FROM source:string] [MAXBYTES bytes:string] " SWITCHES,
          "Creates an empty SQL database, or a consistent copy of another one. MAXBYTES limits its size. A copy "
          "inherits RECURSIVETRIGGERS, and has COMMANDS REFUSE, unless they are given.")},
     {WRITE("alter", HF_OP_SQL_ALTER, -5, HF_CMD_TENANT, plan_alter, apply_alter), .visit = visit_name,
      .slot = slot_of_name,
-     DOC("O(log N) with N the number of databases", "name:string [MAXBYTES bytes:string] " SWITCHES,
+     DOC("O(log N) for N databases", "name:string [MAXBYTES bytes:string] " SWITCHES,
          "Changes the size limit of an SQL database (0 removes it), whether the rows of its hf_commands run, or its "
          "default for PRAGMA recursive_triggers.")},
     {WRITE("drop", HF_OP_SQL_DROP, 3, 0, plan_drop, apply_drop), .visit = visit_name, .slot = slot_of_name,
-     DOC("O(log N) with N the number of databases", "name:string", "Deletes an SQL database with all its tables.")},
+     DOC("O(log N) for N databases", "name:string", "Deletes an SQL database with all its tables.")},
     {.name = "sql.database|dismiss",
      .op = HF_OP_SQL_DISMISS,
      .level = HF_LEVEL_TRIGGERS,
@@ -576,7 +576,7 @@ static const struct hf_command subcommands[] = {
      .audit = {.kind = HF_AUDIT_SCHEMA, .first = 2},
      .visit = visit_name,
      .slot = slot_of_name,
-     HF_DOC(HF_GROUP_SQL, "0.5.0", "O(N) with N the number of its notices", "name:string [trigger:string]",
+     HF_DOC(HF_GROUP_SQL, "0.5.0", "O(N) for N notices", "name:string [trigger:string]",
             "Deletes the notices of an SQL database's lost triggers, or of one trigger, and returns their number.")},
     {.name = "sql.database|list",
      .level = HF_LEVEL_DATABASES,
@@ -584,7 +584,7 @@ static const struct hf_command subcommands[] = {
      .flags = HF_CMD_READ | HF_CMD_ADMIN | HF_CMD_NO_MULTI | HF_CMD_EVERY_SHARD | HF_CMD_TENANT,
      .read = read_list,
      .visit = visit_list,
-     DOC("O(N) with N the number of names examined, at most 10,000",
+     DOC("O(N) for N names examined, at most 10,000",
          "[MATCH pattern:pattern] [AFTER name:string] [COUNT count:integer]",
          "Returns the AFTER of the next call, which is null at the end, and up to COUNT (1,000) SQL databases in the "
          "order of their names. Each is a map of name, bytes and max-bytes, and where they apply, of commands, "

@@ -201,7 +201,7 @@ static int32_t slot_of_database(const struct hf_args *args)
 
 static const struct hf_command subcommands[] = {
     {WRITE("pages", HF_OP_SQL_IMPORT_PAGES, HF_CMD_DENYOOM, plan_pages, apply_pages), .may_grow = has_pages,
-     DOC("O(N) with N the number of pages", "id:integer first:integer pages:string [REPLACE] [DATABASE name:string]",
+     DOC("O(N) for N pages", "id:integer first:integer pages:string [REPLACE] [DATABASE name:string]",
          "Stores consecutive pages of a new SQL database, without making them visible. An empty string abandons the "
          "import.")},
     {WRITE("finish", HF_OP_SQL_IMPORT_FINISH, 0, plan_finish, apply_finish),

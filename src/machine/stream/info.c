@@ -297,12 +297,12 @@ static void read_consumers(struct hf_read_ctx *cx, const struct hf_args *args, s
 
 static const struct hf_command xinfo_subcommands[] = {
     {READ("xinfo|stream", -3, read_stream),
-     DOC("5.0.0", "O(log N), with FULL O(M) with M the number of entries shown", "key:key [FULL [COUNT count:integer]]",
+     DOC("5.0.0", "O(log N), with FULL O(M) for M entries shown", "key:key [FULL [COUNT count:integer]]",
          "Returns information about a stream.")},
     {READ("xinfo|groups", 3, read_groups),
-     DOC("5.0.0", "O(G log N) with G the number of groups", "key:key", "Returns the consumer groups of a stream.")},
-    {READ("xinfo|consumers", 4, read_consumers), DOC("5.0.0", "O(log N + C log C) with C the number of consumers",
-                                                     "key:key group:string", "Returns the consumers of a group.")},
+     DOC("5.0.0", "O(G log N) for G groups", "key:key", "Returns the consumer groups of a stream.")},
+    {READ("xinfo|consumers", 4, read_consumers),
+     DOC("5.0.0", "O(log N + C log C) for C consumers", "key:key group:string", "Returns the consumers of a group.")},
     HF_ROW_HELP("xinfo", HF_GROUP_STREAM),
     {.name = NULL},
 };

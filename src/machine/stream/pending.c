@@ -530,20 +530,20 @@ static void read_xpending(struct hf_read_ctx *cx, const struct hf_args *args, st
 
 const struct hf_command hf_commands_stream_pending[] = {
     {WRITE("xack", HF_OP_XACK, -4, HF_CMD_FAST, plan_xack, apply_xack), .keys = HF_ONE_KEY, HF_PLANNED(KEY, 1),
-     DOC("5.0.0", "O(M log N) with M the number of ids", "key:key group:string id:string...",
+     DOC("5.0.0", "O(M log N) for M ids", "key:key group:string id:string...",
          "Acknowledges entries, and returns how many were pending.")},
     {WRITE("xackdel", HF_OP_XACKDEL, -6, HF_CMD_FAST, plan_xackdel, apply_xackdel), .keys = HF_ONE_KEY,
      HF_PLANNED(KEY, 1), HF_EVENT(STREAM, "xdel"),
-     DOC("8.2.0", "O(M log N) with M the number of ids; with DELREF or ACKED, for each group",
+     DOC("8.2.0", "O(M log N) for M ids; with DELREF or ACKED, for each group",
          "key:key group:string [KEEPREF | DELREF | ACKED] IDS numids:integer id:string...",
          "Acknowledges entries and deletes them from the stream.")},
     {WRITE("xnack", HF_OP_XNACK, -7, HF_CMD_FAST, plan_xnack, apply_xnack), .keys = HF_ONE_KEY,
-     DOC("8.8.0", "O(M log N) with M the number of ids",
+     DOC("8.8.0", "O(M log N) for M ids",
          "key:key group:string (SILENT | FAIL | FATAL) IDS numids:integer id:string... [RETRYCOUNT count:integer] "
          "[FORCE]",
          "Releases pending entries, so that other consumers can claim them.")},
     {WRITE("xclaim", HF_OP_XCLAIM, -6, HF_CMD_FAST, plan_xclaim, apply_xclaim), .keys = HF_ONE_KEY, HF_PLANNED(KEY, 1),
-     DOC("5.0.0", "O(M log N) with M the number of ids",
+     DOC("5.0.0", "O(M log N) for M ids",
          "key:key group:string consumer:string min-idle-time:string id:string... [IDLE ms:integer] [TIME "
          "unix-time-milliseconds:unix-time] [RETRYCOUNT count:integer] [FORCE] [JUSTID] [LASTID lastid:string]",
          "Transfers pending entries to a consumer.")},

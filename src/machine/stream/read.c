@@ -418,7 +418,7 @@ static uint32_t find_ready(struct hf_read_ctx *cx, const struct hf_args *args)
 const struct hf_command hf_commands_stream_read[] = {
     {WRITE("xreadgroup", HF_OP_XREADGROUP, -7, HF_CMD_DENYOOM, plan_xreadgroup, apply_xreadgroup),
      .waits = waits_to_read, .find_ready = find_ready, .keys = HF_KEYS_BEHIND_STREAMS(4),
-     DOC("5.0.0", "O(M log N) with M the number of entries returned",
+     DOC("5.0.0", "O(M log N) for M entries returned",
          "GROUP group:string consumer:string [COUNT count:integer] [BLOCK milliseconds:integer] [CLAIM "
          "min-idle-time:integer] [NOACK] STREAMS key:key... id:string...",
          "Returns entries that were not yet delivered to the group (id >), or the consumer's own pending entries.")},

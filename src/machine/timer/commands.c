@@ -494,7 +494,7 @@ static void apply_failed(struct hf_apply_ctx *cx, struct hf_reader *in, struct h
     .name = (name_), .op = (op_), .level = HF_LEVEL_TIMERS, .arity = (arity_),                                         \
     .flags = HF_CMD_WRITE | HF_CMD_FAST | HF_CMD_TENANT | (flags_), .apply = (apply_)
 #define DOC(complexity_, args_, summary_) HF_DOC(HF_GROUP_HOLDFAST, "0.7.0", complexity_, args_, summary_)
-#define LOGARITHMIC                       "O(log(N)) with N the number of timers"
+#define LOGARITHMIC                       "O(log(N)) for N timers"
 #define SCHEDULE                                                                                                       \
     "(AT unix-time-milliseconds:integer | IN milliseconds:integer) [EVERY period:integer] command:string..."
 
@@ -523,7 +523,7 @@ static const struct hf_command subcommands[] = {
      .arity = -3,
      .flags = HF_CMD_READ | HF_CMD_EVERY_SHARD | HF_CMD_TENANT,
      .read = read_list,
-     DOC("O(log(N) + M) with N the number of timers and M the count",
+     DOC("O(log(N) + M) for N timers and M the count",
          "cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [STATE state:string]",
          "Iterates like SCAN over the timers whose names the user may read. Returns the next cursor, and a map as "
          "from GET for each timer.")},

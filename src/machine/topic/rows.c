@@ -87,8 +87,7 @@ static const struct hf_command subcommands[] = {
      WRITES(OP_CREATE, HF_CMD_DENYOOM | HF_CMD_COMMON, topic_plan_change, topic_apply_create),
      .visit = visit_changed,
      AUDITED,
-     DOC("O(N) with N the number of partitions",
-         "topic:string [PARTITIONS partitions:integer] [SET (name:string value:string)]...",
+     DOC("O(N) for N partitions", "topic:string [PARTITIONS partitions:integer] [SET (name:string value:string)]...",
          "Creates a topic, with settings such as retention.ms. Returns a TOPICEXISTS error if it exists.")},
     {.name = "hf.topic|alter",
      .arity = -5,
@@ -96,7 +95,7 @@ static const struct hf_command subcommands[] = {
      .may_grow = adds_partitions,
      .visit = visit_changed,
      AUDITED,
-     DOC("O(N) with N the number of new partitions",
+     DOC("O(N) for N new partitions",
          "topic:string [PARTITIONS partitions:integer] [SET (name:string value:string)]... [RESET setting:string]...",
          "Increases the number of partitions of a topic, changes its settings, or restores their defaults "
          "(* for all).")},
@@ -106,7 +105,7 @@ static const struct hf_command subcommands[] = {
      .visit = visit_changed,
      .categories = HF_CATEGORY_DANGEROUS,
      AUDITED,
-     DOC("O(N) with N the number of partitions and segments", "topic:string",
+     DOC("O(N) for N partitions and segments", "topic:string",
          "Deletes a topic with its records and committed offsets. Returns 1, or 0 if it did not exist.")},
     {.name = "hf.topic|trim",
      .arity = 5,
@@ -115,7 +114,7 @@ static const struct hf_command subcommands[] = {
      .visit = visit_changed,
      .categories = HF_CATEGORY_DANGEROUS,
      AUDITED,
-     DOC("O(N) with N the number of segments removed", "topic:string partition:integer (offset:integer | END)",
+     DOC("O(N) for N segments removed", "topic:string partition:integer (offset:integer | END)",
          "Deletes the records of a partition before an offset, and returns its first offset.")},
     {.name = "hf.topic|restore",
      .arity = -5,
@@ -123,7 +122,7 @@ static const struct hf_command subcommands[] = {
      .placing = &topic_placing_partition,
      .visit = visit_changed,
      .categories = HF_CATEGORY_DANGEROUS,
-     DOC("O(N) with N the size of the batches", "topic:string partition:integer offset:integer [batches:string] [GAP]",
+     DOC("O(N) in the size of the batches", "topic:string partition:integer offset:integer [batches:string] [GAP]",
          "For holdfast import. Appends record batches with their original offsets to a partition that ends at offset, "
          "or without batches advances an empty partition to it. With GAP, the offsets before the first batch do "
          "not count as lag. Returns the new end.")},
@@ -138,7 +137,7 @@ static const struct hf_command subcommands[] = {
      .categories = HF_CATEGORY_DANGEROUS,
      .audit = {HF_AUDIT_TOPICS, 2, 2, 0, false},
      HF_DOC(
-         HF_GROUP_TOPIC, "0.5.0", "O(N) with N the number of partitions and segments",
+         HF_GROUP_TOPIC, "0.5.0", "O(N) for N partitions and segments",
          "topic:string (APPLY | CHECK) ends:string [PARTITIONS partitions:integer] [SET (name:string value:string)]...",
          "For holdfast import. Deletes a topic if it exists, and creates an empty one whose new records continue its "
          "offsets. ends is empty, or has a lower limit for each partition in 8 bytes, little-endian. CHECK changes "
@@ -146,14 +145,13 @@ static const struct hf_command subcommands[] = {
     {.name = "hf.topic|list",
      .arity = 2,
      READS(0, topic_read_list),
-     DOC("O(N log N) with N the number of topics", "",
-         "Returns the names of the topics that the user may read or write, in order.")},
+     DOC("O(N log N) for N topics", "", "Returns the names of the topics that the user may read or write, in order.")},
     {.name = "hf.topic|describe",
      .arity = 3,
      READS(0, topic_read_describe),
      .placing = &topic_placing_whole,
      .visit = visit_described,
-     DOC("O(N) with N the number of partitions", "topic:string",
+     DOC("O(N) for N partitions", "topic:string",
          "Returns a map that describes a topic: name, id, partitions, bytes, settings, and as overrides the names of "
          "the settings that were given. With several shards, it also has the slots of the partitions.")},
     {.name = "hf.topic|offsets",
@@ -161,7 +159,7 @@ static const struct hf_command subcommands[] = {
      READS(0, topic_read_partitions),
      .placing = &topic_placing_whole,
      .visit = visit_described,
-     DOC("O(N) with N the number of partitions", "topic:string",
+     DOC("O(N) for N partitions", "topic:string",
          "Returns a map for each partition: partition, first offset, stable offset (the start of the oldest open "
          "transaction), end and bytes. With several shards, it also has the slot and the shard. If restores "
          "have left gaps in the offsets, gaps has the first offset and the end of each. If the next record will follow "
@@ -171,7 +169,7 @@ static const struct hf_command subcommands[] = {
      READS(HF_CMD_NO_MULTI, topic_read_seek),
      .placing = &topic_placing_whole,
      .visit = visit_described,
-     DOC("O(N) with N the number of partitions and segments", "topic:string milliseconds:unix-time",
+     DOC("O(N) for N partitions and segments", "topic:string milliseconds:unix-time",
          "Returns for each partition the offset of the first record with this or a later timestamp, or else its end.")},
     HF_ROW_HELP("hf.topic", HF_GROUP_TOPIC),
     {.name = NULL},
@@ -200,7 +198,7 @@ const struct hf_command hf_topic_commands[] = {
      .placing = &topic_placing_fetch,
      .waits = topic_client_fetch_waits,
      .visit = visit_client_fetch,
-     DOC("O(N) with N the size of the records returned",
+     DOC("O(N) in the size of the records returned",
          "topic:string (partition:integer (offset:integer | FIRST | END))... [COUNT count:integer] "
          "[BLOCK milliseconds:integer] [UNCOMMITTED]",
          "Returns up to count records (default 100) of each partition from an offset on, and can wait for them. "

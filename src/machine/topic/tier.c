@@ -383,7 +383,7 @@ static const struct hf_command subcommands[] = {
      .arity = 2,
      .flags = HF_CMD_READ | HF_CMD_NOGATE | HF_CMD_NO_MULTI,
      .read = read_keys,
-     HF_DOC(HF_GROUP_TOPIC, "0.7.0", "O(N) with N the number of keys", "",
+     HF_DOC(HF_GROUP_TOPIC, "0.7.0", "O(N) for N keys", "",
             "Returns a map for this node's shard: whether its tier is encrypted; the ID of each encryption key that "
             "objects need, with the numbers of used and unused objects; the key with which this node would encrypt "
             "(node-key; nil if it uploads nothing); and a key that it lacks (node-error).")},
@@ -392,7 +392,7 @@ static const struct hf_command subcommands[] = {
      READS(read_segments),
      .visit = visit_segments,
      .placing = &topic_placing_partition,
-     DOC("O(N) with N the number of segments returned", "topic:string partition:integer [offset:integer]",
+     DOC("O(N) for N segments returned", "topic:string partition:integer [offset:integer]",
          "Returns a map for each of up to 1000 segments of a partition, from an offset on: id, last offset, bytes, "
          "state (open, local, uploading, uploaded or remote) and the name of its object.")},
     {.name = "hf.tier|adopt",

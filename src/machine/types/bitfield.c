@@ -350,7 +350,7 @@ const struct hf_command hf_commands_bitfield[] = {
         .doc = {.group = HF_GROUP_BITMAP,
                 .summary = "Atomically reads, sets and increments integers of any width in a string.",
                 .since = "3.2.0",
-                .complexity = "O(N log L) with N the number of integers and L the length of the string",
+                .complexity = "O(N log L) for N integers in L bytes",
                 .args = "key:key [GET encoding:string offset:integer | [OVERFLOW (WRAP | SAT | FAIL)] (SET "
                         "encoding:string offset:integer value:integer | INCRBY encoding:string offset:integer "
                         "increment:integer)]..."},
@@ -365,7 +365,7 @@ const struct hf_command hf_commands_bitfield[] = {
         .doc = {.group = HF_GROUP_BITMAP,
                 .summary = "Reads integers of any width in a string.",
                 .since = "6.0.0",
-                .complexity = "O(N log L) with N the number of integers and L the length of the string",
+                .complexity = "O(N log L) for N integers in L bytes",
                 .args = "key:key [GET encoding:string offset:integer]..."},
     },
     {.name = NULL},

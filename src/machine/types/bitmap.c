@@ -518,7 +518,7 @@ const struct hf_command hf_commands_bitmap[] = {
                 .summary =
                     "Sets or clears a bit of a string, extending the string if necessary. Returns the previous bit.",
                 .since = "2.2.0",
-                .complexity = "O(log N) with N the length of the string",
+                .complexity = "O(log N) in the length of the string",
                 .args = "key:key offset:integer value:integer"},
     },
     {
@@ -531,7 +531,7 @@ const struct hf_command hf_commands_bitmap[] = {
         .doc = {.group = HF_GROUP_BITMAP,
                 .summary = "Returns a bit of a string, or 0 beyond its end.",
                 .since = "2.2.0",
-                .complexity = "O(log N) with N the length of the string",
+                .complexity = "O(log N) in the length of the string",
                 .args = "key:key offset:integer"},
     },
     {
@@ -544,7 +544,7 @@ const struct hf_command hf_commands_bitmap[] = {
         .doc = {.group = HF_GROUP_BITMAP,
                 .summary = "Counts the set bits in a string, or in a range of bytes or bits.",
                 .since = "2.6.0",
-                .complexity = "O(N) with N the length of the part",
+                .complexity = "O(N) in the length of the part",
                 .args = "key:key [start:integer end:integer [BYTE | BIT]]"},
     },
     {
@@ -558,7 +558,7 @@ const struct hf_command hf_commands_bitmap[] = {
                 .summary = "Returns the position of the first set or clear bit in a string or a range of it, or -1 if "
                            "there is none.",
                 .since = "2.8.7",
-                .complexity = "O(N) with N the length of the part",
+                .complexity = "O(N) in the length of the part",
                 .args = "key:key bit:integer [start:integer [end:integer [BYTE | BIT]]]"},
     },
     {
@@ -574,7 +574,7 @@ const struct hf_command hf_commands_bitmap[] = {
         .doc = {.group = HF_GROUP_BITMAP,
                 .summary = "Combines the bits of strings, stores the result, and returns its length in bytes.",
                 .since = "2.6.0",
-                .complexity = "O(N) with N the length of all strings",
+                .complexity = "O(N) in the length of all strings",
                 .args = "(AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE) destkey:key key:key..."},
     },
     {.name = NULL},

@@ -547,7 +547,7 @@ const struct hf_command hf_commands_conditional[] = {
                 .summary = "Deletes a key, optionally only if its value or digest equals (IFEQ, IFDEQ) or differs from "
                            "(IFNE, IFDNE) the argument. Returns 1 if it was deleted, otherwise 0.",
                 .since = "8.4.0",
-                .complexity = "O(1), with a digest O(N) with N the length of the string",
+                .complexity = "O(1), with a digest O(N) in the length of the string",
                 .args = "key:key [IFEQ ifeq-value:string | IFNE ifne-value:string | IFDEQ ifdeq-digest:string | "
                         "IFDNE ifdne-digest:string]"},
     },
@@ -561,7 +561,7 @@ const struct hf_command hf_commands_conditional[] = {
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Returns the digest of a string: XXH3 with 64 bits, as 16 hexadecimal digits.",
                 .since = "8.4.0",
-                .complexity = "O(N) with N the length of the string",
+                .complexity = "O(N) in the length of the string",
                 .args = "key:key"},
     },
     {
@@ -579,7 +579,7 @@ const struct hf_command hf_commands_conditional[] = {
                 .summary = "Sets several string keys with one expiry, optionally only if all of them exist (XX) or "
                            "none does (NX). Returns 1, or 0 if nothing was set.",
                 .since = "8.4.0",
-                .complexity = "O(N) with N the number of keys",
+                .complexity = "O(N) for N keys",
                 .args = "numkeys:integer (key:key value:string)... [NX | XX] [" EXPIRIES " | KEEPTTL]"},
     },
     {

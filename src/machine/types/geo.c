@@ -676,8 +676,8 @@ static void read_geodist(struct hf_read_ctx *cx, const struct hf_args *args, str
 /* clang-format off */
 #define KEY_AND_STORE(from) {1, 1, 1, 0, from, 0}
 /* clang-format on */
-#define NAMED "O(M log N) with M the number of members named"
-#define NEAR  "O(log N + M log M) with M the number of members in the area, or the count"
+#define NAMED "O(M log N) for M members named"
+#define NEAR  "O(log N + M log M) for M members in the area, or the count"
 #define UNIT  "(M | KM | FT | MI)"
 #define AREA                                                                                                           \
     "(FROMMEMBER member:string | FROMLONLAT (longitude:double latitude:double)) (BYRADIUS (radius:double " UNIT        \

@@ -336,7 +336,7 @@ const struct hf_command hf_commands_hash[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Sets fields of a hash and removes their expiry. Returns the number of new fields.",
                 .since = "2.0.0",
-                .complexity = "O(M log N) with M the number of fields named and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args = "key:key (field:string value:string)..."},
     },
     {
@@ -353,7 +353,7 @@ const struct hf_command hf_commands_hash[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Sets fields of a hash, as HSET does.",
                 .since = "2.0.0",
-                .complexity = "O(M log N) with M the number of fields named and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args = "key:key (field:string value:string)..."},
     },
     {
@@ -371,7 +371,7 @@ const struct hf_command hf_commands_hash[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Replaces a hash and its expiry with a hash of the given fields.",
                 .since = "0.2.0",
-                .complexity = "O(M log N) with M the number of fields named",
+                .complexity = "O(M log N) for M fields named",
                 .args = "key:key (field:string value:string)..."},
     },
     {
@@ -388,7 +388,7 @@ const struct hf_command hf_commands_hash[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Sets a field of a hash only when the field does not exist.",
                 .since = "2.0.0",
-                .complexity = "O(log N) with N the number of fields",
+                .complexity = "O(log N) for N fields",
                 .args = "key:key field:string value:string"},
     },
     {
@@ -401,7 +401,7 @@ const struct hf_command hf_commands_hash[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Returns the value of a field of a hash.",
                 .since = "2.0.0",
-                .complexity = "O(log N) with N the number of fields",
+                .complexity = "O(log N) for N fields",
                 .args = "key:key field:string"},
     },
     {
@@ -414,7 +414,7 @@ const struct hf_command hf_commands_hash[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Returns the values of several fields, nil for those that do not exist.",
                 .since = "2.0.0",
-                .complexity = "O(M log N) with M the number of fields named and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args = "key:key field:string..."},
     },
     {
@@ -427,7 +427,7 @@ const struct hf_command hf_commands_hash[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Returns all fields of a hash with their values.",
                 .since = "2.0.0",
-                .complexity = "O(N) with N the number of fields",
+                .complexity = "O(N) for N fields",
                 .args = "key:key"},
     },
     {
@@ -440,7 +440,7 @@ const struct hf_command hf_commands_hash[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Returns the names of all fields of a hash.",
                 .since = "2.0.0",
-                .complexity = "O(N) with N the number of fields",
+                .complexity = "O(N) for N fields",
                 .args = "key:key"},
     },
     {
@@ -453,7 +453,7 @@ const struct hf_command hf_commands_hash[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Returns the values of all fields of a hash.",
                 .since = "2.0.0",
-                .complexity = "O(N) with N the number of fields",
+                .complexity = "O(N) for N fields",
                 .args = "key:key"},
     },
     {
@@ -471,7 +471,7 @@ const struct hf_command hf_commands_hash[] = {
                 .summary =
                     "Deletes fields of a hash, and the key if no field remains. Returns the number of fields deleted.",
                 .since = "2.0.0",
-                .complexity = "O(M log N) with M the number of fields named and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args = "key:key field:string..."},
     },
     {
@@ -484,7 +484,7 @@ const struct hf_command hf_commands_hash[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Reports whether a field of a hash exists.",
                 .since = "2.0.0",
-                .complexity = "O(log N) with N the number of fields",
+                .complexity = "O(log N) for N fields",
                 .args = "key:key field:string"},
     },
     {
@@ -510,7 +510,7 @@ const struct hf_command hf_commands_hash[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Returns the length of the value of a field.",
                 .since = "3.2.0",
-                .complexity = "O(log N) with N the number of fields",
+                .complexity = "O(log N) for N fields",
                 .args = "key:key field:string"},
     },
     {
@@ -527,7 +527,7 @@ const struct hf_command hf_commands_hash[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Adds an integer to the number in a field, which is 0 when absent, and returns the sum.",
                 .since = "2.0.0",
-                .complexity = "O(log N) with N the number of fields",
+                .complexity = "O(log N) for N fields",
                 .args = "key:key field:string increment:integer"},
     },
     {
@@ -544,7 +544,7 @@ const struct hf_command hf_commands_hash[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Adds a decimal number to the number in a field, exactly, and returns the sum.",
                 .since = "2.6.0",
-                .complexity = "O(log N) with N the number of fields",
+                .complexity = "O(log N) for N fields",
                 .args = "key:key field:string increment:double"},
     },
     {
@@ -558,7 +558,7 @@ const struct hf_command hf_commands_hash[] = {
                 .summary = "Returns one random field of a hash, or count distinct fields. With a negative count, "
                            "fields may repeat.",
                 .since = "6.2.0",
-                .complexity = "O(M log N) with M the number of fields returned and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args = "key:key [count:integer [WITHVALUES]]"},
     },
     {
@@ -572,7 +572,7 @@ const struct hf_command hf_commands_hash[] = {
                 .summary = "Iterates over the fields of a hash. A field that exists throughout is returned at least "
                            "once, even if the iteration continues on another node.",
                 .since = "2.8.0",
-                .complexity = "O(log N) per call, O(N) for a full iteration with N the number of fields",
+                .complexity = "O(log N) per call, O(N) to iterate over N fields",
                 .args = "key:key cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [NOVALUES]"},
     },
     {.name = NULL},

@@ -541,7 +541,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
                 .summary = "Sets the expiry of fields of a hash in seconds from now. Returns for each field 1: set, 0: "
                            "condition not met, 2: deleted, -2: no such field.",
                 .since = "7.4.0",
-                .complexity = "O(M log N) with M the number of fields named and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args = "key:key seconds:integer [NX | XX | GT | LT] FIELDS numfields:integer field:string..."},
     },
     {
@@ -559,7 +559,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
                 .summary = "Sets the expiry of fields of a hash in milliseconds from now. Returns for each field 1: "
                            "set, 0: condition not met, 2: deleted, -2: no such field.",
                 .since = "7.4.0",
-                .complexity = "O(M log N) with M the number of fields named and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args = "key:key milliseconds:integer [NX | XX | GT | LT] FIELDS numfields:integer field:string..."},
     },
     {
@@ -577,7 +577,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
                 .summary = "Sets the expiry of fields of a hash to a Unix time in seconds. Returns for each field 1: "
                            "set, 0: condition not met, 2: deleted, -2: no such field.",
                 .since = "7.4.0",
-                .complexity = "O(M log N) with M the number of fields named and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args =
                     "key:key unix-time-seconds:unix-time [NX | XX | GT | LT] FIELDS numfields:integer field:string..."},
     },
@@ -596,7 +596,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
                 .summary = "Sets the expiry of fields of a hash to a Unix time in milliseconds. Returns for each field "
                            "1: set, 0: condition not met, 2: deleted, -2: no such field.",
                 .since = "7.4.0",
-                .complexity = "O(M log N) with M the number of fields named and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args = "key:key unix-time-milliseconds:unix-time [NX | XX | GT | LT] FIELDS numfields:integer "
                         "field:string..."},
     },
@@ -611,7 +611,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
                 .summary = "Returns the seconds until fields of a hash expire: -1 if a field has no expiry, -2 if it "
                            "does not exist.",
                 .since = "7.4.0",
-                .complexity = "O(M log N) with M the number of fields named and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args = "key:key FIELDS numfields:integer field:string..."},
     },
     {
@@ -625,7 +625,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
                 .summary = "Returns the milliseconds until fields of a hash expire: -1 if a field has no expiry, -2 if "
                            "it does not exist.",
                 .since = "7.4.0",
-                .complexity = "O(M log N) with M the number of fields named and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args = "key:key FIELDS numfields:integer field:string..."},
     },
     {
@@ -639,7 +639,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
                 .summary = "Returns the Unix times in seconds at which fields of a hash expire: -1 if a field has no "
                            "expiry, -2 if it does not exist.",
                 .since = "7.4.0",
-                .complexity = "O(M log N) with M the number of fields named and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args = "key:key FIELDS numfields:integer field:string..."},
     },
     {
@@ -653,7 +653,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
                 .summary = "Returns the Unix times in milliseconds at which fields of a hash expire: -1 if a field has "
                            "no expiry, -2 if it does not exist.",
                 .since = "7.4.0",
-                .complexity = "O(M log N) with M the number of fields named and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args = "key:key FIELDS numfields:integer field:string..."},
     },
     {
@@ -670,7 +670,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
                 .summary = "Removes the expiry of fields of a hash. Returns for each field 1: removed, -1: had none, "
                            "-2: no such field.",
                 .since = "7.4.0",
-                .complexity = "O(M log N) with M the number of fields named and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args = "key:key FIELDS numfields:integer field:string..."},
     },
     {
@@ -687,7 +687,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Returns the values of fields of a hash and changes or removes their expiry.",
                 .since = "8.0.0",
-                .complexity = "O(M log N) with M the number of fields named and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args = "key:key [EX seconds:integer | PX milliseconds:integer | EXAT unix-time-seconds:unix-time | "
                         "PXAT unix-time-milliseconds:unix-time | PERSIST] FIELDS numfields:integer field:string..."},
     },
@@ -704,7 +704,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .doc = {.group = HF_GROUP_HASH,
                 .summary = "Returns the values of fields of a hash and deletes them.",
                 .since = "8.0.0",
-                .complexity = "O(M log N) with M the number of fields named and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args = "key:key FIELDS numfields:integer field:string..."},
     },
     {
@@ -722,7 +722,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
                 .summary = "Sets fields of a hash with an expiry, optionally only if all of them exist (FXX) or none "
                            "does (FNX). Returns 1, or 0 if nothing was set.",
                 .since = "8.0.0",
-                .complexity = "O(M log N) with M the number of fields named and N that of the hash",
+                .complexity = "O(M log N) for M of N fields",
                 .args = "key:key [FNX | FXX] [EX seconds:integer | PX milliseconds:integer | EXAT "
                         "unix-time-seconds:unix-time | PXAT unix-time-milliseconds:unix-time | KEEPTTL] FIELDS "
                         "numfields:integer (field:string value:string)..."},

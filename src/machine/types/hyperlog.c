@@ -614,7 +614,7 @@ const struct hf_command hf_commands_hyperlog[] = {
                 .summary =
                     "Adds elements to a HyperLogLog, creating it if necessary. Returns 1 if it changed, otherwise 0.",
                 .since = "2.8.9",
-                .complexity = "O(N) with N the number of elements",
+                .complexity = "O(N) for N elements",
                 .args = "key:key [element:string...]"},
     },
     {
@@ -628,7 +628,7 @@ const struct hf_command hf_commands_hyperlog[] = {
                 .summary = "Estimates the number of distinct elements in the union of HyperLogLogs, with a standard "
                            "error of 0.81 %.",
                 .since = "2.8.9",
-                .complexity = "O(N) with N the number of keys",
+                .complexity = "O(N) for N keys",
                 .args = "key:key..."},
     },
     {
@@ -644,7 +644,7 @@ const struct hf_command hf_commands_hyperlog[] = {
         .doc = {.group = HF_GROUP_HYPERLOGLOG,
                 .summary = "Merges HyperLogLogs into the first one, creating it if necessary.",
                 .since = "2.8.9",
-                .complexity = "O(N) with N the number of keys",
+                .complexity = "O(N) for N keys",
                 .args = "destkey:key [sourcekey:key...]"},
     },
     {.name = NULL},

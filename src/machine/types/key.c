@@ -734,7 +734,7 @@ const struct hf_command hf_commands_key[] = {
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Deletes one or more keys.",
                 .since = "1.0.0",
-                .complexity = "O(N) with N the number of keys",
+                .complexity = "O(N) for N keys",
                 .args = "key:key..."},
     },
     {
@@ -749,7 +749,7 @@ const struct hf_command hf_commands_key[] = {
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Deletes one or more keys (same as DEL).",
                 .since = "4.0.0",
-                .complexity = "O(N) with N the number of keys",
+                .complexity = "O(N) for N keys",
                 .args = "key:key..."},
     },
     {
@@ -761,7 +761,7 @@ const struct hf_command hf_commands_key[] = {
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Counts how many of the named keys exist; a key named twice counts twice.",
                 .since = "1.0.0",
-                .complexity = "O(N) with N the number of keys",
+                .complexity = "O(N) for N keys",
                 .args = "key:key..."},
     },
     {
@@ -773,7 +773,7 @@ const struct hf_command hf_commands_key[] = {
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Marks keys as used, for eviction, and counts how many of them exist.",
                 .since = "3.2.1",
-                .complexity = "O(N) with N the number of keys",
+                .complexity = "O(N) for N keys",
                 .args = "key:key..."},
     },
     {
@@ -931,7 +931,7 @@ const struct hf_command hf_commands_key[] = {
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Returns all keys that match a glob pattern.",
                 .since = "1.0.0",
-                .complexity = "O(N) with N the number of keys in the database",
+                .complexity = "O(N) for N keys in the database",
                 .args = "pattern:pattern"},
     },
     {
@@ -943,7 +943,7 @@ const struct hf_command hf_commands_key[] = {
                 .summary = "Iterates over the keys. A key that exists throughout is returned at least once, even if "
                            "the iteration continues on another node.",
                 .since = "2.8.0",
-                .complexity = "O(1) per call, O(N) for a full iteration with N the number of keys in the database",
+                .complexity = "O(1) per call, O(N) to iterate over N keys in the database",
                 .args = "cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [TYPE type:string]"},
     },
     {
@@ -1012,7 +1012,7 @@ const struct hf_command hf_commands_key[] = {
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Copies the value and the expiry of a key to a new key.",
                 .since = "6.2.0",
-                .complexity = "O(N) with N the length of the value",
+                .complexity = "O(N) in the length of the value",
                 .args = "source:key destination:key [DB destination-db:integer] [REPLACE]"},
     },
     {
@@ -1026,7 +1026,7 @@ const struct hf_command hf_commands_key[] = {
         .doc = {.group = HF_GROUP_GENERIC,
                 .summary = "Deletes all keys of the selected database.",
                 .since = "1.0.0",
-                .complexity = "O(N) with N the number of keys in the database",
+                .complexity = "O(N) for N keys in the database",
                 .args = "[ASYNC | SYNC]"},
     },
     {

@@ -210,11 +210,10 @@ static void apply_spublish(struct hf_apply_ctx *cx, struct hf_reader *in, struct
 
 const struct hf_command hf_commands_publish[] = {
     {ROW("publish", HF_OP_PUBLISH, apply_publish),
-     DOC("2.0.0", "O(N + M) with N the number of subscribers and M the number of patterns",
-         "channel:string message:string",
+     DOC("2.0.0", "O(N + M) for N subscribers and M patterns", "channel:string message:string",
          "Sends a message to all subscribers of a channel in the cluster and returns their number.")},
     {ROW("spublish", HF_OP_SPUBLISH, apply_spublish), .keys = HF_ONE_KEY,
-     DOC("7.0.0", "O(N) with N the number of subscribers", "shardchannel:string message:string",
+     DOC("7.0.0", "O(N) for N subscribers", "shardchannel:string message:string",
          "Sends a message to all subscribers of a shard channel in the cluster and returns their number.")},
     {.name = NULL},
 };

@@ -236,7 +236,7 @@ static void apply_sdiffstore(struct hf_apply_ctx *cx, struct hf_reader *in, stru
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
-#define ALL_MEMBERS "O(N log K) with N the members of all sets and K the number of sets"
+#define ALL_MEMBERS "O(N log K) for N members in K sets"
 #define READ(name_, read_, summary_)                                                                                   \
     {.name = (name_),                                                                                                  \
      .level = HF_LEVEL_COLLECTIONS,                                                                                    \
@@ -271,7 +271,7 @@ const struct hf_command hf_commands_set_algebra[] = {
      .doc = {.group = HF_GROUP_SET,
              .summary = "Returns the size of the intersection of sets, up to an optional limit.",
              .since = "7.0.0",
-             .complexity = "O(N K log N) with N the members of the smallest set and K the number of sets",
+             .complexity = "O(N K log N) for K sets, of which the smallest has N members",
              .args = "numkeys:integer key:key... [LIMIT limit:integer]"}},
     STORE("sinterstore", HF_OP_SINTERSTORE, apply_sinterstore, "Stores the result of SINTER and returns its size."),
     STORE("sunionstore", HF_OP_SUNIONSTORE, apply_sunionstore, "Stores the result of SUNION and returns its size."),

@@ -527,7 +527,7 @@ static void apply_sort(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
 
 #define ORDER_ARGS                                                                                                     \
     "key:key [BY pattern:pattern] [LIMIT offset:integer count:integer] [GET pattern:pattern...] [ASC | DESC] [ALPHA]"
-#define COMPLEXITY "O(N log N) with N the number of elements"
+#define COMPLEXITY "O(N log N) for N elements"
 
 const struct hf_command hf_commands_sort[] = {
     /* clang-format off */

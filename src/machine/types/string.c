@@ -846,7 +846,7 @@ const struct hf_command hf_commands_string[] = {
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Returns the string values of one or more keys at one point in time.",
                 .since = "1.0.0",
-                .complexity = "O(N) with N the number of keys",
+                .complexity = "O(N) for N keys",
                 .args = "key:key..."},
     },
     {
@@ -862,7 +862,7 @@ const struct hf_command hf_commands_string[] = {
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Atomically sets the string values of one or more keys.",
                 .since = "1.0.1",
-                .complexity = "O(N) with N the number of keys",
+                .complexity = "O(N) for N keys",
                 .args = "(key:key value:string)..."},
     },
     {
@@ -878,7 +878,7 @@ const struct hf_command hf_commands_string[] = {
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Sets the string values of one or more keys only when none of them exists.",
                 .since = "1.0.1",
-                .complexity = "O(N) with N the number of keys",
+                .complexity = "O(N) for N keys",
                 .args = "(key:key value:string)..."},
     },
     {
@@ -894,7 +894,7 @@ const struct hf_command hf_commands_string[] = {
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Appends to the string value of a key, creating it when it is absent.",
                 .since = "2.0.0",
-                .complexity = "O(N) with N the length of the new value",
+                .complexity = "O(N) in the length of the new value",
                 .args = "key:key value:string"},
     },
     {
@@ -918,7 +918,7 @@ const struct hf_command hf_commands_string[] = {
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Returns a part of the string value of a key.",
                 .since = "2.4.0",
-                .complexity = "O(N) with N the length of the part",
+                .complexity = "O(N) in the length of the part",
                 .args = "key:key start:integer end:integer"},
     },
     {
@@ -930,7 +930,7 @@ const struct hf_command hf_commands_string[] = {
         .doc = {.group = HF_GROUP_STRING,
                 .summary = "Returns a part of the string value of a key (older name of GETRANGE).",
                 .since = "1.0.0",
-                .complexity = "O(N) with N the length of the part",
+                .complexity = "O(N) in the length of the part",
                 .args = "key:key start:integer end:integer"},
     },
     {
@@ -947,7 +947,7 @@ const struct hf_command hf_commands_string[] = {
                 .summary =
                     "Overwrites a part of the string value of a key, padding it with zero bytes where it is shorter.",
                 .since = "2.2.0",
-                .complexity = "O(N) with N the length of the new value",
+                .complexity = "O(N) in the length of the new value",
                 .args = "key:key offset:integer value:string"},
     },
     {

@@ -110,8 +110,8 @@ const struct hf_command hf_commands_watch[] = {
                            "index after which every change is reported. With LIST, also returns the keys that exist at "
                            "that index; FROM specifies the index.",
                 .since = "0.2.0",
-                .complexity = "O(1), with LIST O(N) with N the number of keys in the database, with FROM O(M) with M "
-                              "the changes since then",
+                .complexity =
+                    "O(1), with LIST O(N) for N keys in the database, with FROM O(M) with M the changes since then",
                 .args = "name:key [PREFIX] [LIST | FROM index:integer]"},
     },
     {.name = NULL},

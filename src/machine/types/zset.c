@@ -483,8 +483,8 @@ void hf_events_of_zmpop(const struct hf_feed_record *r, struct hf_event events[2
 #define ROW(name_, arity_, flags_, keys_)                                                                              \
     .name = (name_), .level = HF_LEVEL_COLLECTIONS, .arity = (arity_), .flags = (flags_), .keys = keys_
 #define DOC(...) HF_DOC(HF_GROUP_SORTED_SET, __VA_ARGS__)
-#define NAMED    "O(M log N) with M the number of members named"
-#define TAKEN    "O(M log N) with M the number of members returned"
+#define NAMED    "O(M log N) for M members named"
+#define TAKEN    "O(M log N) for M members returned"
 
 const struct hf_command hf_commands_zset[] = {
     {ROW("zadd", -4, HF_CMD_WRITE | HF_CMD_DENYOOM | HF_CMD_FAST, HF_ONE_KEY), .op = HF_OP_ZADD, .plan = plan_zadd,

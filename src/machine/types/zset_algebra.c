@@ -410,7 +410,7 @@ static void apply_zdiffstore(struct hf_apply_ctx *cx, struct hf_reader *in, stru
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
-#define ALL_MEMBERS "O(N log N) with N the members of all sets"
+#define ALL_MEMBERS "O(N log N) for N members in all"
 #define READ(name_, read_, args_, summary_)                                                                            \
     {.name = (name_),                                                                                                  \
      .level = HF_LEVEL_COLLECTIONS,                                                                                    \
@@ -451,7 +451,7 @@ const struct hf_command hf_commands_zset_algebra[] = {
      .doc = {.group = HF_GROUP_SORTED_SET,
              .summary = "Returns the size of the intersection of sorted sets, up to an optional limit.",
              .since = "7.0.0",
-             .complexity = "O(N K log N) with N the members of the smallest set and K the number of sets",
+             .complexity = "O(N K log N) for K sets, of which the smallest has N members",
              .args = "numkeys:integer key:key... [LIMIT limit:integer]"}},
     STORE("zunionstore", HF_OP_ZUNIONSTORE, plan_zunionstore, apply_zunionstore, "2.0.0", HOW,
           "Stores the result of ZUNION and returns its size."),

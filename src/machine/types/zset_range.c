@@ -433,7 +433,7 @@ static void apply_zrangestore(struct hf_apply_ctx *cx, struct hf_reader *in, str
 
 /* ---- rows ---------------------------------------------------------------------------------------- */
 
-#define FOUND "O(log N + M) with M the number of members returned"
+#define FOUND "O(log N + M) for M members returned"
 #define READ(name_, arity_, flags_, read_, ...)                                                                        \
     {.name = (name_),                                                                                                  \
      .level = HF_LEVEL_COLLECTIONS,                                                                                    \
@@ -452,7 +452,7 @@ static void apply_zrangestore(struct hf_apply_ctx *cx, struct hf_reader *in, str
      .plan = (plan_),                                                                                                  \
      .apply = apply_remove,                                                                                            \
      HF_EVENT(ZSET, name_),                                                                                            \
-     HF_DOC(HF_GROUP_SORTED_SET, since_, "O(M log N) with M the number of members removed", args_, summary_)}
+     HF_DOC(HF_GROUP_SORTED_SET, since_, "O(M log N) for M members removed", args_, summary_)}
 
 const struct hf_command hf_commands_zset_range[] = {
     READ("zrange", -4, 0, read_zrange, "1.2.0", FOUND,
@@ -495,7 +495,7 @@ const struct hf_command hf_commands_zset_range[] = {
      .doc = {.group = HF_GROUP_SORTED_SET,
              .summary = "Stores the result of ZRANGE and returns its size.",
              .since = "6.2.0",
-             .complexity = "O(log N + M log M) with M the number of members stored",
+             .complexity = "O(log N + M log M) for M members stored",
              .args = "dst:key src:key min:string max:string [BYSCORE | BYLEX] [REV] [LIMIT offset:integer "
                      "count:integer]"}},
     {.name = NULL},
