@@ -10,7 +10,7 @@ from shells import Shell
 # These only look: they are asked again until they show what the page shows.
 LOOKS = re.compile(r"holdfast (status|member list|shard list|inspect)|tail |HF\.READ ")
 POSITION = re.compile(r"\d+\.\d+ ")  # at the start of a line of holdfast log
-MEASURE = re.compile(r"(?<=without writes: )\d+|(?<=the state at index )\d+, [\d.]+ k?B")
+MEASURE = re.compile(r"(?<=without writes: )\d+|(?<=the state at index )\d+, [\d.]+ k?B|(?<=-> OK. PAGES )\d+")
 
 
 def shape(text):
@@ -28,7 +28,7 @@ def shape(text):
 
 
 def is_same(answer, expected, is_exact):
-    """is_exact: only long numbers differ, the positions and times of `holdfast log`, and the measures of a move."""
+    """is_exact: only these differ: long numbers, positions and times of `holdfast log`, sizes of moves and calls."""
     if is_exact:
         answer, expected = (re.sub(r"^[\d.]+ \d{4}-\S+Z ", "PLACE ", text, flags=re.M) for text in (answer, expected))
         answer, expected = (MEASURE.sub("#", text) for text in (answer, expected))
