@@ -34,7 +34,7 @@ local function fail(job, reason)
 end
 
 function app.expire(id)
-  local job = find(id)
+  local job = find(id) or {} -- someone may have deleted the row
   if job.state == 'waiting' then enter(id, 'ready')
   elseif job.state == 'running' then fail(job, 'timed out')
   else sql.exec('DELETE FROM jobs WHERE id = ?', id) end
