@@ -164,7 +164,7 @@ return app"""
         assert rows(conn, "CALL hf_functions()") == []
         install(conn, source="return {}")
         assert deploy(conn, "\ufeff" + source.replace("\n", "\r\n")) == 2
-        assert rows(conn, "CALL hf_functions()") == [[6, b"descend"], [10, b"twice"]]
+        assert rows(conn, "CALL hf_functions()") == [[b"descend", 6], [b"twice", 10]]
         assert error_of(conn, "SQL.EXEC", "CALL descend(1)") == \
             "FUNCTION_ERROR descend v2 line 3: the bottom (stack: down:3, down:4, descend:7)"
         assert error_of(conn, "SQL.QUERY", "CALL descend(50)").endswith("(stack: down:3, " + "down:4, " * 9 + "...)")
@@ -362,7 +362,7 @@ def test_permissions():
         teller.call("SQL.EXEC", move(1).replace("move", "MOVE"))
         teller.call("SQL.EXEC", "DATABASE", "shop", move(1))
         assert [teller.call(command, "CALL whoami()")[3] for command in ("SQL.EXEC", "SQL.QUERY")] == [[[b"teller"]]] * 2
-        assert [name for _, name in rows(teller, "CALL hf_functions()")] == [b"move", b"whoami"]
+        assert [name for name, _ in rows(teller, "CALL hf_functions()")] == [b"move", b"whoami"]
 
         for i, rules in enumerate(["~function:* ~table:*", "~schema:* %R~table:*", "~schema:hf_code ~table:*",
                                    "~schema:* ~table:hf_code", "~{shop}:*"]):

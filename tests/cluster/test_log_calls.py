@@ -105,10 +105,11 @@ def check_batches_and_transactions(c, history):
         (2, "REFUSED"), (14, "ROLLED_BACK"), (3, "REFUSED"), (15, "OK"), (16, "ROLLED_BACK"), (17, "ROLLED_BACK"),
         (18, "OK"))])
     assert {o["user"] for o in history.objects("--function", "*")} == {"ann"}
-    # The summary does not tell these savepoints apart.
     stream.call(*map(execute, ("BEGIN", "SAVEPOINT s", "SAVEPOINT s", "CALL idle(1)", "RELEASE s", "ROLLBACK TO s",
                                "COMMIT")), CLOSE)
-    same(history.new().calls(), [("1", "UNVERIFIED", "OK")])
+    same(history.new().calls(), [("1", "ROLLED_BACK", "")])
+    stream.call(execute("BEGIN"), execute("CALL idle(2)"), CLOSE)
+    same(history.new().calls(), [("2", "ROLLED_BACK", "")])
 
 
 def check_wrappers(ann, history):

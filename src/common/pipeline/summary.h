@@ -50,7 +50,7 @@ void hf_summary_move(struct hf_summary *s, struct hf_summary *from);
 #define HF_SUMMARY_CALL_BYTES_MAX 4096u
 #define HF_SUMMARY_CALL           "CALL "
 #define HF_SUMMARY_CALL_OK        " -> OK"
-#define HF_SUMMARY_CALL_UNDONE    " -> ROLLED BACK" /* replaces OK if a rollback has undone the call */
+#define HF_SUMMARY_CALL_UNDONE    " -> ROLLED_BACK" /* replaces OK if a rollback has undone the call */
 /* Replaces the content of `out` with that text. `args` is for hf_sql_arg_next, and `code` is NULL after a success. */
 void hf_summary_describe_call(struct hf_buf *out, struct hf_slice name, struct hf_slice args, int64_t version,
                               const char *code, struct hf_slice message);

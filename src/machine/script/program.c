@@ -171,10 +171,11 @@ bool program_load(struct machine *m, const struct script_code *code)
     return run_protected(m, load, code);
 }
 
-/* Returns the rows of HF_CALL_LIST, in the order of the source. */
+/* Returns the rows of HF_CALL_LIST, in the order of the source. The metatable orders the columns. */
 static int list_functions(lua_State *L)
 {
-    static const char sorter[] = "table.sort(..., function(a, b) return a.line < b.line end)";
+    static const char order[] = "local rows = ... table.sort(rows, function(a, b) return a.line < b.line end) "
+                                "setmetatable(rows[1] or rows, {'name', 'line'})";
     struct hf_call *call = program_run_of(machine_of(L))->call;
     int n = 0;
     lua_Debug at;
@@ -193,7 +194,7 @@ static int list_functions(lua_State *L)
         lua_rawseti(L, 1, ++n);
     }
     lua_pushliteral(L, "=list"); /* the parser does not hold on to it */
-    if (luaL_loadbuffer(L, sorter, sizeof sorter - 1, "=list") != 0)
+    if (luaL_loadbuffer(L, order, sizeof order - 1, "=list") != 0)
         return lua_error(L);
     lua_pushvalue(L, 1);
     lua_call(L, 1, 0);

@@ -52,7 +52,6 @@ struct nested {
     bool is_atomic; /* `compile` is inside such a list */
     struct hf_reply *refusal;
     struct hf_buf results;
-    struct hf_buf undone; /* the summary of the last statement that was discarded */
     struct hf_reply reply;
 };
 
@@ -379,9 +378,8 @@ static int run_statement(struct nested *x, struct instruction *statement, struct
     if (err != 0)
         return err;
     is_met = hf_sql_meets(statement->demand, hf_buf_slice(&x->results), &x->reply);
-    err = is_met ? 0 : summary_discard(x->engine, statement->pipeline, &x->undone);
-    if (err != 0)
-        return err;
+    if (!is_met)
+        hf_engine_discard(x->engine);
     err = x->has_alternatives ? fingerprints_take(&x->fingerprints, x->engine, &path->fingerprint, &change)
                               : hf_engine_take(x->engine, &change);
     if (err != 0)
@@ -399,7 +397,7 @@ static int run_statement(struct nested *x, struct instruction *statement, struct
     if (is_met)
         hf_sql_reply_statement(hf_buf_slice(&x->results), &x->reply);
     hf_sql_put_result(&statement->results, &change.pages, change.commands, hf_buf_slice(&x->reply.buf));
-    note_summary(statement, is_met ? change.summary : hf_buf_slice(&x->undone));
+    note_summary(statement, change.summary);
     x->reply_room -= x->reply.buf.len < x->reply_room ? x->reply.buf.len : x->reply_room;
     if (is_met && hf_results_parse(hf_buf_slice(&x->results), &results) == NULL)
         path->stream = results.stream;
@@ -498,7 +496,6 @@ int nested_run(struct hf_engine *engine, const struct hf_engine_caller *caller, 
     hf_free(x.program);
     hf_buf_free(&x.pages);
     hf_buf_free(&x.results);
-    hf_buf_free(&x.undone);
     hf_reply_free(&x.reply);
     return err;
 }

@@ -155,8 +155,7 @@ static bool has_rows(struct hf_slice commands)
     return hf_reader_left(&in) != 0;
 }
 
-/* `undone` is the summary of a change that was discarded, or empty. */
-static void plan_change_after(struct hf_write_job *job, struct hf_slice undone)
+static void plan_change(struct hf_write_job *job)
 {
     struct hf_write_request *request = job->running;
     struct hf_write_result *result = &request->result;
@@ -180,18 +179,13 @@ static void plan_change_after(struct hf_write_job *job, struct hf_slice undone)
     result->first_ahead = change.n_pages_before + 1;
     result->is_barrier |= result->n_ahead != 0;
     change.pages.ahead_id = change.n_ahead != 0 ? request->ahead_id : 0;
-    summary = undone.len != 0 ? undone : change.summary;
+    summary = change.summary;
     if (summary.len == 0) {
         summary_of_request(request->pipeline, &scratch);
         summary = hf_buf_slice(&scratch);
     }
     hf_sql_plan_commit(&result->plan, &(struct hf_sql_commit){request->sender, summary, change.pages, change.commands});
     hf_buf_free(&scratch);
-}
-
-static void plan_change(struct hf_write_job *job)
-{
-    plan_change_after(job, hf_slice(NULL, 0));
 }
 
 /* The rebuilt indexes are a change of their own, since the request may be undone or unable to send pages ahead. */
@@ -222,10 +216,8 @@ static void run_pipeline(struct hf_write_job *job, const struct hf_engine_caller
     bytes->len = 0;
     (void)hf_engine_run(job->engine, &pipeline, caller, bytes);
     if (!hf_sql_meets(request->demand, hf_buf_slice(bytes), &result->reply)) {
-        int rc = summary_discard(job->engine, request->pipeline, bytes);
-
-        result->error = result->error != 0 ? result->error : rc;
-        plan_change_after(job, hf_buf_slice(bytes));
+        hf_engine_discard(job->engine);
+        plan_change(job);
         return;
     }
     result->stays_open = hf_engine_in_transaction(job->engine);

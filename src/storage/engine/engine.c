@@ -593,7 +593,12 @@ void hf_engine_rewind(struct hf_engine *e, uint64_t mark)
 
 void hf_engine_discard(struct hf_engine *e)
 {
+    struct hf_summary calls = {0};
+
+    hf_summary_move_undone_calls(&calls, &e->committed_summary);
     hf_engine_rewind(e, e->overlay.number);
+    hf_summary_move(&e->committed_summary, &calls);
+    hf_summary_free(&calls);
 }
 
 int hf_engine_read_ahead(struct hf_engine *e, uint64_t number, uint32_t first, uint32_t n, struct hf_buf *out)

@@ -197,7 +197,7 @@ HF_MUST_CHECK int hf_engine_take_observed(struct hf_engine *e, const struct hf_e
 uint64_t hf_engine_mark(struct hf_engine *e);
 /* Forgets everything after a mark, as after one branch of HF.TXN. hf_engine_use must not have been called since. */
 void hf_engine_rewind(struct hf_engine *e, uint64_t mark);
-/* Forgets what has committed since the last call of hf_engine_take. */
+/* Forgets what has committed since the last call of hf_engine_take. Its calls stay in the summary, as undone. */
 void hf_engine_discard(struct hf_engine *e);
 /* Appends the stored bytes of `n` new pages from `first`, for a change with n_ahead that is still in the overlay. */
 HF_MUST_CHECK int hf_engine_read_ahead(struct hf_engine *e, uint64_t number, uint32_t first, uint32_t n,

@@ -897,6 +897,8 @@ static enum hf_engine_status finish(struct run *r)
     bool is_stopped = e->interruption == INTERRUPTED_BY_CALLER;
 
     if ((r->flags & HF_PIPELINE_CLOSE) != 0) {
+        if (hf_engine_in_transaction(e))
+            hf_summary_move_undone_calls(&e->committed_summary, &e->open_summary);
         hf_engine_rollback(e);
         r->is_aborted = false;
     }

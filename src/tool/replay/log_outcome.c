@@ -128,9 +128,9 @@ struct log_call log_call_of(const struct log_outcome *o, const struct hf_rendere
 
     if (o->is_known && o->has_missed)
         return with_outcome(call, "MISSED", hf_slice_str(""));
-    if ((is_ok && (c->flags & HF_RENDER_UNDONE)) || hf_slice_eq(call.result, hf_slice_str("ROLLED BACK")))
-        return with_outcome(call, "ROLLED_BACK", hf_slice_str(""));
-    if (!o->is_known || (is_ok && (c->flags & HF_RENDER_DOUBTFUL) && log_was_applied(o, c->part)))
+    if (hf_slice_eq(call.result, hf_slice_str("ROLLED_BACK")))
+        return call;
+    if (!o->is_known)
         return with_outcome(call, "UNVERIFIED", call.result);
     if (log_was_applied(o, c->part))
         return call;

@@ -17,8 +17,6 @@ enum hf_render_flags {
     HF_RENDER_UNREADABLE = 1 << 3, /* the op is unknown or its payload is malformed */
     HF_RENDER_ON_TENANT = 1 << 4,  /* its payload begins with the name of the tenant that it changes */
     HF_RENDER_SCRIPT = 1 << 5,     /* it runs a script, whose writes are not in the log */
-    HF_RENDER_UNDONE = 1 << 6,     /* a call that ROLLBACK TO has undone */
-    HF_RENDER_DOUBTFUL = 1 << 7,   /* a call in a summary that does not list all its savepoints singly */
 };
 
 /* One command. A transaction, and a Kafka request with several records or topics, produce one for each part. */

@@ -34,7 +34,6 @@
 #include "types/geohash.h"
 
 #include <inttypes.h>
-#include <strings.h>
 
 #define SCRIPT_ID_BYTES 20
 
@@ -817,69 +816,9 @@ static void sql_command(struct hf_renderer *r)
     hf_free(words.at);
 }
 
-struct savepoint {
-    struct hf_slice name;
-    size_t position; /* of the first item that ROLLBACK TO would undo */
-};
-
-/* Returns the last token of a statement, without quotes. */
-static struct hf_slice savepoint_name(struct hf_slice sql)
-{
-    struct hf_slice name = sql;
-
-    for (struct hf_slice token; (token = hf_sql_token(&sql)).len != 0;)
-        name = token;
-    return name.len >= 2 && strchr("\"'`[", name.ptr[0]) != NULL ? hf_slice(name.ptr + 1, name.len - 2) : name;
-}
-
-static bool is_same_name(struct hf_slice a, struct hf_slice b)
-{
-    return a.len == b.len && (a.len == 0 || strncasecmp((const char *)a.ptr, (const char *)b.ptr, a.len) == 0);
-}
-
-/* Appends the flags of each item, in case it is a call. A summary lists the statements that ROLLBACK TO has undone. */
-static void follow_savepoints(struct hf_reader items, struct hf_buf *flags)
-{
-    struct savepoint *stack = NULL;
-    struct hf_summary_item item;
-    bool is_inexact = false, has_rollback = false;
-    size_t n = 0;
-
-    while (hf_summary_next(&items, &item)) {
-        struct hf_slice rest = item.text, verb = hf_sql_token(&rest), name;
-        bool begins = hf_slice_is(verb, "savepoint"), undoes = hf_slice_is(verb, "rollback");
-        size_t depth = n;
-
-        hf_buf_put_u8(flags, 0);
-        is_inexact |= item.text.len == 0;
-        if (!begins && !undoes && !hf_slice_is(verb, "release"))
-            continue;
-        is_inexact |= item.count > 1 && !undoes;
-        has_rollback |= undoes;
-        name = savepoint_name(rest);
-        while (!begins && depth != 0 && !is_same_name(stack[depth - 1].name, name))
-            depth--;
-        if (begins) {
-            stack = hf_realloc(stack, ++n * sizeof *stack);
-            stack[n - 1] = (struct savepoint){name, flags->len};
-        } else if (depth == 0) {
-            is_inexact = true;
-        } else if (undoes) {
-            n = depth;
-            memset(flags->data + stack[n - 1].position, HF_RENDER_UNDONE, flags->len - stack[n - 1].position);
-            stack[n - 1].position = flags->len;
-        } else {
-            n = depth - 1;
-        }
-    }
-    if (is_inexact && has_rollback)
-        memset(flags->data, HF_RENDER_DOUBTFUL, flags->len);
-    hf_free(stack);
-}
-
 /* DDL is not shortened like a value. A call is shown even if it has changed nothing. Only the items of a list, which
  * have a count, are written by the engine; the text of a failed statement may imitate a call. */
-static void sql_statement(struct hf_renderer *r, struct hf_summary_item item, uint32_t n_pages, unsigned call_flags)
+static void sql_statement(struct hf_renderer *r, struct hf_summary_item item, uint32_t n_pages)
 {
     bool is_call = item.count != 0 && hf_has_prefix_str(item.text, HF_SUMMARY_CALL);
     unsigned flags = r->command.flags;
@@ -901,7 +840,7 @@ static void sql_statement(struct hf_renderer *r, struct hf_summary_item item, ui
         hf_buf_put(&r->text, item.text.ptr + n, item.text.len - n);
         render_text(r, start, HF_RENDER_PLAIN);
     } else if (is_call) {
-        r->command.flags = call_flags;
+        r->command.flags = 0;
         render_word(r, item.text, HF_RENDER_CALL);
     } else {
         render_word(r, item.text, hf_ddl_parse(item.text, &ddl) ? HF_RENDER_PLAIN : HF_RENDER_VALUE);
@@ -922,7 +861,6 @@ static void sql_change(struct hf_renderer *r, struct hf_slice summary, const str
 {
     struct hf_reader outer = r->in, diffs = hf_reader(change->diffs), rows = hf_reader(commands), items;
     struct hf_summary_item item = {.text = summary};
-    struct hf_buf call_flags = {0};
     struct hf_slice runs;
     uint32_t number, n_pages = 0;
 
@@ -936,13 +874,11 @@ static void sql_change(struct hf_renderer *r, struct hf_slice summary, const str
     if (r->in.failed)
         return;
     r->command.part = change->diffs.ptr != NULL ? change->diffs.ptr : summary.ptr; /* it may have no result */
-    if (hf_summary_open(summary, &items))
-        follow_savepoints(items, &call_flags);
+    if (!hf_summary_open(summary, &items))
+        sql_statement(r, item, n_pages);
     else
-        sql_statement(r, item, n_pages, 0);
-    for (size_t i = 0; i < call_flags.len && hf_summary_next(&items, &item); i++)
-        sql_statement(r, item, n_pages, call_flags.data[i]);
-    hf_buf_free(&call_flags);
+        while (hf_summary_next(&items, &item))
+            sql_statement(r, item, n_pages);
     literal(r, "hf_commands");
     render_enter(r);
     r->command.database = 0;

@@ -200,11 +200,11 @@ START_TEST(a_rollback_changes_the_outcome_of_its_calls)
     hf_summary_add_savepoint(&open, hf_slice_str("RELEASE s"));
     hf_summary_add_savepoint(&open, hf_slice_str("ROLLBACK TO SAVEPOINT \"S\""));
     add_call(&open, "d", NULL, "");
-    ck_assert_str_eq(calls_of(&open), "CALL f('a') v3 -> OK|CALL f(''') -> OK') v3 -> ROLLED BACK|"
+    ck_assert_str_eq(calls_of(&open), "CALL f('a') v3 -> OK|CALL f(''') -> OK') v3 -> ROLLED_BACK|"
                                       "CALL f('c') v3 -> REFUSED -> OK|CALL f('d') v3 -> OK|");
     hf_summary_move_undone_calls(&committed, &open);
-    ck_assert_str_eq(calls_of(&committed), "CALL f('a') v3 -> ROLLED BACK|CALL f(''') -> OK') v3 -> ROLLED BACK|"
-                                           "CALL f('c') v3 -> REFUSED -> OK|CALL f('d') v3 -> ROLLED BACK|");
+    ck_assert_str_eq(calls_of(&committed), "CALL f('a') v3 -> ROLLED_BACK|CALL f(''') -> OK') v3 -> ROLLED_BACK|"
+                                           "CALL f('c') v3 -> REFUSED -> OK|CALL f('d') v3 -> ROLLED_BACK|");
     ck_assert(committed.n_items == 4 && open.bytes.len == 0);
     hf_summary_free(&open);
     hf_summary_free(&committed);
