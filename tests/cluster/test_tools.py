@@ -190,7 +190,7 @@ def test_help_of_the_tool_has_each_subcommand_in_one_group():
     rows = [line.split(maxsplit=1) for block in blocks for line in block[1:]]
     assert sorted(name for name, _ in rows) == """archive backup bench certificates check cli compact consume database
         dev exec export group import inspect log member produce rebalance recover repair restore setup shard sql status
-        tenant top topic transfer upgrade""".split()
+        tenant timer top topic transfer upgrade""".split()
     assert {name for name, text in rows if text.startswith("when ")} == {"restore", "recover", "repair", "import"}
 
 

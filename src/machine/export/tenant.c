@@ -97,7 +97,7 @@ static void copy_key(struct hf_extraction *x, struct hf_slice name, struct hf_bu
     if (hf_store_selected(x->from) == HF_DATABASE_BROKER &&
         (hf_slice_eq(name, HF_OWNERS_KEY) || hf_slice_eq(name, HF_REALM_MIGRATIONS_KEY))) /* they name users */
         return;
-    if (hf_store_selected(x->from) == HF_DATABASE_BROKER && hf_timers_is_row(name))
+    if (hf_timers_is_row(name) && hf_store_selected(x->from) == HF_DATABASE_BROKER) /* see copy_timers */
         return;
     k.n_omitted = hf_store_selected(x->from) == HF_DATABASE_BROKER && hf_remains_are_in_tail(x->from, name);
     if (k.n_omitted != 0)

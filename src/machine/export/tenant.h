@@ -1,5 +1,6 @@
 /* tenant.h: the export of a tenant. It is an ordinary state whose root has the tenant's keys, scripts, topics, groups,
- * SQL database and timers, which are held. Leases without keys, sessions and users are omitted. */
+ * SQL database and timers, which are held and name their creators. Leases without keys, sessions and users are
+ * omitted. */
 #ifndef HF_EXPORT_TENANT_H
 #define HF_EXPORT_TENANT_H
 
