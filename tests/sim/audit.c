@@ -18,7 +18,7 @@
  *   are linearizable except on the cluster port.
  *
  * The model has no topics and no tables. For their commands only the indexes are checked here, and work_topic.c and
- * work_sql.c check the rest. */
+ * work_sql.c check the rest. The same holds for functions and timers (work_app.h). */
 #include "apply/internal.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -26,6 +26,7 @@
 #include "command/realm.h"
 #include "command/slot.h"
 #include "sim/sim.h"
+#include "sql/sql.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -570,6 +571,8 @@ static bool was_read_elsewhere(struct sim *s, struct request *r, struct hf_slice
     if (r->foreign_index == 0 || !(r->req.command->seems_to_read || r->req.command->flags & HF_CMD_MAY_READ) ||
         !find_shard(s, r, false))
         return false;
+    if (hf_slice_is(r->words[0], "SQL.RUN") && !continues_sql_transaction(r) && !hf_sql_seems_to_defer(&r->req.args))
+        return false;
     is_read = !is_modeled(s, r) || (hf_model_read(r->shard->model, r->req.index, &r->req.args, &expected) &&
                                     (hf_model_equal(flat, hf_buf_slice(&expected.buf)) || hf_sim_is_by_suspect(s, r)));
     hf_reply_free(&expected);
@@ -803,7 +806,10 @@ static void count_logged(void *data, const struct hf_model_command *c)
         hf_sim_complain(s, "entry %" PRIu64 " of shard %u has a command that it must not run: %.*s", c->index,
                         w->shard->id, (int)p->len, p->text);
     }
-    if (is_refused(c))
+    if (c->app_slot >= 0 && !may_run(w->shard, c->app_slot, c->index - (w->changed != c->index)))
+        hf_sim_complain(s, "entry %" PRIu64 " of shard %u has a timer or a call of slot %d, which it does not serve",
+                        c->index, w->shard->id, (int)c->app_slot);
+    if (is_refused(c) || c->app_slot >= 0)
         return;
     if (c->op == HF_OP_TAKE || c->op == HF_OP_GIVE_BACK) /* as often as it takes: work_wait.c looks at the outcome */
         return;

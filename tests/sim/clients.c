@@ -199,7 +199,11 @@ static void on_reply(struct hf_dispatch_req *req)
             c->is_disappointed = true;
             break;
         case ANSWER_UNKNOWN:
-            s->unknown++;
+            /* The contents of a suspect's reply are ignored, but it is progress. */
+            if (hf_sim_is_by_suspect(s, r) && hf_reply_first_tag(flat) != HF_REPLY_ERROR)
+                ++*(req->command->flags & HF_CMD_WRITE ? &s->acked : &s->reads);
+            else
+                s->unknown++;
             break;
         }
         r->done(s, r, answer, answer == ANSWER_GIVEN ? flat : hf_slice(NULL, 0));
@@ -357,6 +361,16 @@ struct request *hf_sim_send_to(struct sim *s, struct client *c, uint32_t slot, c
     r->is_placed = true;
     r->slot = (int32_t)slot;
     return submit(s, c, r, text, level, bound_ms, done);
+}
+
+struct request *hf_sim_send_words_to(struct sim *s, struct client *c, uint32_t slot, const struct hf_args *words,
+                                     hf_sim_done_cb *done)
+{
+    struct request *r = new_request(words);
+
+    r->is_placed = true;
+    r->slot = (int32_t)slot;
+    return submit(s, c, r, r->bytes, HF_READ_LINEARIZABLE, 0, done);
 }
 
 void hf_sim_await(struct sim *s, struct client *c)
@@ -555,10 +569,10 @@ static void work_register(struct sim *s, struct client *c)
 
 const char *hf_sim_work_name(enum work w)
 {
-    static const char *const names[WORKS] = {"register", "reads",     "once",   "bank",  "list",  "lock",
-                                             "hash",     "string",    "queue",  "set",   "zset",  "wait",
-                                             "stream",   "script",    "topic",  "sql",   "group", "rights",
-                                             "scan",     "retention", "tenant", "kafka", "realm"};
+    static const char *const names[WORKS] = {"register", "reads", "once",  "bank",   "list", "lock",      "hash",
+                                             "string",   "queue", "set",   "zset",   "wait", "stream",    "script",
+                                             "topic",    "sql",   "group", "rights", "scan", "retention", "tenant",
+                                             "kafka",    "realm", "calls", "timers"};
 
     return names[w];
 }
@@ -576,7 +590,8 @@ static void work(struct sim *s, struct client *c)
         [WORK_TOPIC] = hf_sim_work_topic,         [WORK_SQL] = hf_sim_work_sql,
         [WORK_RIGHTS] = hf_sim_work_rights,       [WORK_SCAN] = hf_sim_work_scan,
         [WORK_RETENTION] = hf_sim_work_retention, [WORK_TENANT] = hf_sim_work_tenant,
-        [WORK_REALM] = hf_sim_work_realm,
+        [WORK_REALM] = hf_sim_work_realm,         [WORK_CALLS] = hf_sim_work_calls,
+        [WORK_TIMERS] = hf_sim_work_timers,
     };
     /* Workloads that a seed cannot choose do not change its draws. */
     unsigned n = s->works >> WORK_REALM ? WORKS : s->works >> (WORK_GROUP + 1) ? WORK_REALM : WORK_GROUP;

@@ -17,7 +17,7 @@ hf_sim_lib = static_library('hf_sim', files('run.c', 'jobs.c', 'minimise.c', 'be
   'model_items.c', 'model_stream.c', 'model_group.c', 'model_wait.c', 'model_script.c', 'faults.c', 'faults_disk.c',
   'faults_damage.c', 'faults_clone.c', 'faults_revert.c', 'integrity.c', 'upkeep.c', 'archive.c', 'tier.c', 'kafka.c', 'points.c',
   'work_kafka.c', 'work_kafka_producer.c', 'work_retention.c', 'work_tenant.c', 'faults_net.c', 'members.c', 'shards.c', 'history.c',
-  'work_realm.c', 'work_realm_keys.c', 'work_realm_orders.c',
+  'work_realm.c', 'work_realm_keys.c', 'work_realm_orders.c', 'work_app.c', 'work_calls.c', 'work_timers.c',
   'ownership.c', 'isolation.c', 'operator.c', 'tags.c', 'work_shards.c', 'model_common.c', 'feed.c', 'vfs.c'),
   include_directories: [inc, sim_inc], dependencies: hf_sim_deps)
 # --wrap: the audit hears what is given to a state; the trace holds what nodes log.

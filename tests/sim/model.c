@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/ops.h"
+#include "map/slots.h"
 #include "sim/model_private.h"
 #include "store/store.h"
 
@@ -298,6 +299,15 @@ static void keep_command(struct hf_model *m, struct hf_model_command *c, uint16_
     *at = c;
 }
 
+/* Not for the ops of placement, because the cleanup after a split names the keys of other shards. */
+static int32_t find_app_slot(struct hf_slice payload)
+{
+    const uint8_t *end = memmem(payload.ptr, payload.len, HF_MODEL_APP, strlen(HF_MODEL_APP));
+    const uint8_t *start = end ? memrchr(payload.ptr, '{', (size_t)(end - payload.ptr)) : NULL;
+
+    return start ? (int32_t)hf_hash_slot(hf_slice(start, (size_t)(end + 1 - start))) : -1;
+}
+
 void hf_model_on_position(struct hf_model *m, void (*cb)(void *data, struct hf_model *m, uint32_t position), void *data)
 {
     m->on_position = cb;
@@ -354,7 +364,9 @@ bool hf_model_apply(struct hf_model *m, const struct hf_log_entry *e, const char
         hf_prng_seed(&m->prng, reader.header.seed + c->position * UINT64_C(0x9e3779b97f4a7c15));
         unwrap_session(&op, &payload);
         keep_command(m, c, op, payload);
-        hf_model_run(m, op, payload, &c->reply);
+        c->app_slot = op >= HF_OP_FIRST_PLACEMENT && op < HF_OP_FIRST_TENANT ? -1 : find_app_slot(payload);
+        if (c->app_slot < 0)
+            hf_model_run(m, op, payload, &c->reply);
     }
     if (m->on_position)
         m->on_position(m->position_data, m, entry->n);

@@ -11,6 +11,10 @@
 
 #include <stdint.h>
 
+/* The model has no timers or functions, and skips each command that contains such a name after a hash tag. */
+#define HF_MODEL_APP_NAME "app:"
+#define HF_MODEL_APP      "}:" HF_MODEL_APP_NAME
+
 struct hf_model;
 
 /* A command in the log and its reply. Only the first word of an error text is significant. */
@@ -20,6 +24,7 @@ struct hf_model_command {
     uint16_t op;
     uint64_t sum[2]; /* of op and payload */
     struct hf_reply reply;
+    int32_t app_slot;              /* of its name with HF_MODEL_APP; -1 = it has none */
     bool is_claimed;               /* matched to a reply that a client received */
     bool is_loose;                 /* that reply had no index, so it may belong to another command */
     struct hf_model_command *next; /* with the same sum, newest first */

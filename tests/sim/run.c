@@ -18,6 +18,7 @@
 #define FIRST_SPLIT_MS   6000u  /* until then, the faults wait for a split to begin */
 #define TIER_GRACE_MS    20000u /* longer than an upload can be delayed */
 #define SEEDS_PER_BROKER 37u    /* one of so many has the workloads that otherwise need shards. It is a prime */
+#define SEEDS_PER_APP    9u     /* of so many, one has calls, one timers, and one both */
 #define ALONE_MS         5000u  /* clients wait this long for a copy that has the whole transfer-rate */
 #define WATCH_MS         50u
 #define QUIET_MS         36000u /* a copy that was received and is not asked for any more is kept for half a minute */
@@ -138,7 +139,7 @@ static void run_turns(struct sim *s, uint64_t until_ms, bool with_faults)
 /* Each run must end with a successful read, and these workloads hardly read. */
 static void ensure_reads(struct sim *s)
 {
-    if (!(s->works & ~(1u << WORK_ONCE | 1u << WORK_LOCK | 1u << WORK_RIGHTS | 1u << WORK_TENANT)))
+    if (!(s->works & ~(1u << WORK_ONCE | 1u << WORK_LOCK | 1u << WORK_RIGHTS | 1u << WORK_TENANT | 1u << WORK_TIMERS)))
         s->works |= 1u << WORK_READS;
 }
 
@@ -158,6 +159,10 @@ static void choose_works(struct sim *s)
             s->works |= 1u << w;
     if (s->seed % SEEDS_PER_BROKER == 0)
         s->works |= 1u << WORK_RETENTION | 1u << WORK_TENANT | 1u << WORK_KAFKA;
+    if (s->seed % SEEDS_PER_APP <= 1)
+        s->works |= 1u << WORK_CALLS;
+    if (s->seed % SEEDS_PER_APP == 1 || s->seed % SEEDS_PER_APP == 2)
+        s->works |= 1u << WORK_TIMERS;
 }
 
 static struct sim *new_for(const struct hf_sim_spec *spec)
@@ -432,6 +437,9 @@ void hf_sim_settle(struct sim *s)
     for (unsigned i = 0; i < s->n_all && !s->is_broken; i++)
         if (s->nodes[i].node)
             hf_sim_check_sql(s, &s->nodes[i]);
+    for (unsigned i = 0; i < s->n_all && !s->is_broken; i++)
+        if (s->nodes[i].node)
+            hf_sim_check_apps(s, &s->nodes[i]);
     hf_sim_check_realms(s);
 }
 
@@ -514,6 +522,7 @@ void hf_sim_free(struct sim *s)
     hf_sim_group_free(s);
     hf_sim_kafka_free(s);
     hf_sim_realms_free(s);
+    hf_sim_apps_free(s);
     hf_buf_free(&s->archive.writes);
     hf_buf_free(&s->sql.fates);
     hf_sim_logs_watch(NULL);
@@ -616,6 +625,9 @@ void hf_sim_print_tally(const uint64_t tally[TALLIES])
                                         "tenants created",
                                         "restored",
                                         "dropped",
+                                        "calls",
+                                        "deployments",
+                                        "timers fired",
                                         "lost writes resolved",
                                         "unknown: cut off",
                                         "gap",

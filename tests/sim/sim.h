@@ -128,6 +128,9 @@ enum hf_sim_tally {
     TALLY_CREATED, /* a tenant */
     TALLY_RESTORED,
     TALLY_DROPPED,
+    TALLY_CALL, /* of a function */
+    TALLY_DEPLOYMENT,
+    TALLY_FIRING,
     TALLY_LOST_CALL,   /* a forwarded write has a definite reply although its link was lost */
     TALLY_UNKNOWN_CUT, /* from here on, replies UNKNOWN by their cause */
     TALLY_UNKNOWN_GAP,
@@ -397,6 +400,8 @@ enum work {
     WORK_TENANT,
     WORK_KAFKA,
     WORK_REALM, /* only with --works */
+    WORK_CALLS, /* these two depend on the number of the seed */
+    WORK_TIMERS,
     WORKS
 };
 #define WORKS_APART (1u << WORK_GROUP | 1u << WORK_KAFKA) /* these have clients of their own */
@@ -608,6 +613,7 @@ struct sim {
     struct client producers[KAFKA_CLIENTS];
     struct hf_sim_kafka *kafka;       /* NULL without their workload */
     struct hf_sim_realms *realms;     /* likewise */
+    struct hf_sim_apps *apps;         /* likewise */
     struct shard *shards[SHARDS_MAX]; /* in the order of their forks */
     unsigned n_shards;
     bool may_split;               /* the nodes have names and machines, and clients use routes */
@@ -889,6 +895,9 @@ struct request *hf_sim_send_words(struct sim *s, struct client *c, const struct 
 /* Like hf_sim_send, for a command that the model lacks. The audit cannot derive its slot from its words. */
 struct request *hf_sim_send_to(struct sim *s, struct client *c, uint32_t slot, const char *text,
                                enum hf_read_level level, uint64_t bound_ms, hf_sim_done_cb *done);
+/* The same for a linearizable command whose words may contain any bytes. */
+struct request *hf_sim_send_words_to(struct sim *s, struct client *c, uint32_t slot, const struct hf_args *words,
+                                     hf_sim_done_cb *done);
 /* After settling: runs the world until the client has its replies. */
 void hf_sim_await(struct sim *s, struct client *c);
 bool hf_sim_is_error(struct hf_slice reply, const char *code);
@@ -998,6 +1007,11 @@ void hf_sim_work_realm(struct sim *s, struct client *c);
 /* After settling: reads the data of all tenants, drops them, and checks that nothing remains. */
 void hf_sim_check_realms(struct sim *s);
 void hf_sim_realms_free(struct sim *s);
+void hf_sim_work_calls(struct sim *s, struct client *c);
+void hf_sim_work_timers(struct sim *s, struct client *c);
+/* After settling: checks those two workloads for the slots that the node serves. */
+void hf_sim_check_apps(struct sim *s, struct node *n);
+void hf_sim_apps_free(struct sim *s);
 void hf_sim_work_sql(struct sim *s, struct client *c);
 /* Sends statements that are separated by '|' as one SQL.RUN in c->sql.database. Each runs if the one before it has
  * succeeded. A NULL stream is a new one that ends with the request. */
