@@ -146,6 +146,8 @@ bool hj_check(const struct hj_history *h, struct hj_verdict *v)
         hj_check_copy(h, v);
     else if (strcmp(w, "tenants") == 0)
         hj_check_tenants(h, v);
+    else if (strcmp(w, "calls") == 0)
+        hj_check_calls(h, v);
     else
         return false;
     if (v->result == HJ_UNDECIDED)

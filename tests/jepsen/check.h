@@ -151,6 +151,15 @@ void hj_check_copy(const struct hj_history *h, struct hj_verdict *v);
  * realm executes nothing after its successor has replied ("dead realm"). */
 void hj_check_tenants(const struct hj_history *h, struct hj_verdict *v);
 
+/* Calls and timers. The parameter total begins in the first of the `accounts`, and the last is the escrow. The last
+ * journal has each acknowledged call once, and none that failed or was refused ("lost call", "paid twice", "aborted
+ * call", "garbage entry", "negative balance"), in its table and its list ("keys and rows differ"). The timer of a
+ * payment fires once, unless it is recalled ("lost timer", "fired twice", "fired after cancel", "recalled after
+ * firing", "timer without its call"). Balances and refusals are those of the journal at a position that follows all
+ * earlier replies
+ * ("wrong total", "wrong reply", "stale reply"). */
+void hj_check_calls(const struct hj_history *h, struct hj_verdict *v);
+
 /* Availability, over any workload. */
 struct hj_availability {
     uint64_t ok, fail, info;

@@ -74,6 +74,10 @@ static bool normalise(const struct hj_history *h, uint32_t i, int64_t first_pipe
     case HJ_ORDER:
     case HJ_ORDERS:
     case HJ_REPLACE:
+    case HJ_PAY:
+    case HJ_RECALL:
+    case HJ_STATEMENT:
+    case HJ_JOURNAL:
     case HJ_FN_COUNT:
         break;
     }

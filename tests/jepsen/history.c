@@ -55,6 +55,10 @@ const struct hj_function hj_functions[HJ_FN_COUNT] = {
     [HJ_ORDER] = {"order", 3, 1, false, false},
     [HJ_ORDERS] = {"orders", 2, 0, true, true},
     [HJ_REPLACE] = {"replace", 3, 1, false, false},
+    [HJ_PAY] = {"pay", 3, 2, false, false},
+    [HJ_RECALL] = {"recall", 1, 2, false, false},
+    [HJ_STATEMENT] = {"statement", 0, 1, true, true},
+    [HJ_JOURNAL] = {"journal", 0, 0, true, true},
 };
 
 #define GROW(array, n, cap)                                                                                            \

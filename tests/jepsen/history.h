@@ -74,8 +74,15 @@ enum hj_fn {
     HJ_ORDER,     /* life realm value         => the number of orders afterwards; the key is the tenant */
     HJ_ORDERS,    /* life realm, r:SOURCE:VALUES: all orders in the tenant's key, table or topic */
     HJ_REPLACE,   /* life realm length        => new realm: restores a state with at least so many orders */
+    HJ_PAY,    /* number from amount       => 1 | 0 (refused), the journal's length before; the key is now or later */
+    HJ_RECALL, /* number                   => the same: cancels the timer of a payment, and refunds it */
+    HJ_STATEMENT, /* r:accounts:BALANCES      => the journal's length */
+    HJ_JOURNAL,   /* r:table:ENTRIES r:list:ENTRIES: the journal, after the timers have had their time */
     HJ_FN_COUNT
 };
+
+/* An entry of a journal is HJ_ENTRY_KINDS times the number of a payment, plus one of these. */
+enum { HJ_ENTRY_PAID = 1, HJ_ENTRY_SETTLED, HJ_ENTRY_RECALLED, HJ_ENTRY_KINDS };
 
 struct hj_function {
     const char *name;

@@ -50,6 +50,7 @@ static const char help[] =
     "      copy          Kafka's transactions copy one topic to another; each record must be copied once\n"
     "      sql, ledger   transactions on rows, and transfers between rows, keys and records\n"
     "      tenants       tenants are restored, dropped and created again; their keys, rows and records must agree\n"
+    "      calls         a bank of functions and timers; each call and each timer must take effect once\n"
     "      news          messages and key changes arrive in order\n"
     "      set, counter, unique, ttl\n"
     "                    a growing set; a sum; unique numbers; values that expire\n"
@@ -277,7 +278,9 @@ static int check_options(struct hj_options *o)
     if (o->cluster && node_faults >> HJ_F_MEMBER)
         return usage("faults of members, disks and network quality cannot be used with --cluster", "");
     if (o->cluster && o->workloads == (1u << HJ_W_COUNT) - 1)
-        o->workloads &= ~(HJ_WITH_KAFKA | 1u << HJ_W_TENANTS);
+        o->workloads &= ~(HJ_WITH_KAFKA | 1u << HJ_W_TENANTS | 1u << HJ_W_CALLS);
+    if (o->cluster && o->workloads >> HJ_W_CALLS & 1)
+        return usage("the workload calls replaces the code of `default`, and cannot be used with --cluster", "");
     if (o->cluster && o->workloads >> HJ_W_TENANTS & 1)
         return usage("the workload tenants drops tenants, and cannot be used with --cluster", "");
     if (o->cluster && o->workloads & HJ_WITH_KAFKA)

@@ -29,7 +29,7 @@ VALID, INVALID, UNDECIDED, WRONG_USE, BROKEN = 0, 1, 2, 64, 70
 TURNS = 4
 WORKLOADS = ("register", "append", "bank", "session", "bounded", "once", "lock", "stream", "queue", "set", "counter",
              "unique", "ttl", "list", "zset", "wait", "group", "topic", "news", "cache", "broker", "sql", "ledger",
-             "copy", "tenants")
+             "copy", "tenants", "calls")
 FAULTS = ("kill", "pause", "partition", "clock", "member", "disk", "net", "damage")
 EXTENSION = "--extension --workload bank,sql,ledger,tenants"
 CLIENTS_HIT = "in transactions: [1-9][0-9]* kills, [1-9][0-9]* pauses, [1-9][0-9]* disconnections"
@@ -57,6 +57,8 @@ SHORT = [
      "--workload broker --faults kill,pause,partition --time 10 --seed 10"),
     ("tables", VALID, "[1-9][0-9]* atomic transfers committed, [1-9][0-9]* undone",
      "--workload sql,ledger --faults kill,pause,partition --time 10 --seed 11"),
+    ("calls", VALID, "[1-9][0-9]* refusals; [1-9][0-9]* timers fired, [1-9][0-9]* canceled",
+     "--workload calls --faults kill,pause,partition --quiet 0.5 --time 6 --seed 12"),
     ("applications", VALID, CLIENTS_HIT,
      f"{EXTENSION} --faults client,kill,pause,partition --rate 300 --quiet 0.5 --time 10 --seed 1"),
     ("extension-faults", VALID, CLIENTS_HIT, f"{EXTENSION} --faults all --rate 400 --quiet 1 --time 40 --seed 2"),

@@ -3,7 +3,7 @@ jepsen_inc = include_directories('..')
 jepsen_check_lib = static_library('hf_jepsen_check', files('history.c', 'text.c', 'edn.c', 'check.c',
   'reg_search.c', 'check_register.c', 'check_append.c', 'check_session.c', 'check_once.c', 'check_lock.c',
   'check_stream.c', 'check_queue.c', 'check_pop.c', 'check_set.c', 'check_news.c', 'check_broker.c',
-  'check_copy.c', 'check_tenants.c'),
+  'check_copy.c', 'check_tenants.c', 'check_calls.c'),
   include_directories: [inc, jepsen_inc],
   dependencies: [base_dep])
 jepsen_check_dep = declare_dependency(link_with: jepsen_check_lib, include_directories: [inc, jepsen_inc],
@@ -23,7 +23,7 @@ jepsen_exe = executable('holdfast-jepsen', files('main.c', 'course.c', 'verdict.
   'relay.c', 'disk.c', 'client.c', 'load.c', 'workload.c', 'work_read.c', 'work_txn.c', 'work_lock.c', 'work_log.c',
   'work_queue.c', 'work_pop.c', 'work_set.c', 'work_news.c', 'work_cache.c', 'work_broker.c', 'work_sql.c',
   'work_copy.c', 'work_tenants.c', 'kafka.c', 'kafka_ops.c', 'restore.c', 'faults.c', 'fault_disk.c', 'fault_net.c',
-  'fault_member.c', 'fault_damage.c', 'fault_shard.c', 'shard_tools.c', 'damage.c', 'sql.c', 'work_accounts.c',
+  'fault_member.c', 'fault_damage.c', 'fault_shard.c', 'shard_tools.c', 'damage.c', 'sql.c', 'work_accounts.c', 'work_calls.c',
   'applications.c', 'application_main.c', 'application_client.c', 'fault_client.c',
   'report.c', 'report_time.c', 'report_anomaly.c', 'report_json.c'), install: get_option('jepsen'),
   # From the program, so that an installation can be moved (DESTDIR), and where it was meant to be.

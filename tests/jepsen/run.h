@@ -20,7 +20,7 @@
  *     load.c      client threads and their rate
  *     workload.c  the clients' requests; with work_read.c, work_txn.c, work_lock.c, work_log.c,
  *                 work_queue.c, work_pop.c, work_set.c, work_news.c, work_cache.c, work_broker.c, work_copy.c,
- *                 work_sql.c, work_accounts.c, work_tenants.c
+ *                 work_sql.c, work_accounts.c, work_tenants.c, work_calls.c
  *     report.c    the HTML page and the JSON; see report.h */
 #ifndef HF_JEPSEN_RUN_H
 #define HF_JEPSEN_RUN_H
@@ -65,6 +65,7 @@ enum hj_workload {
     HJ_W_LEDGER,
     HJ_W_COPY,
     HJ_W_TENANTS,
+    HJ_W_CALLS,
     HJ_W_COUNT,
 };
 #define HJ_WITH_KAFKA     (1u << HJ_W_BROKER | 1u << HJ_W_COPY)

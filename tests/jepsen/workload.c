@@ -10,9 +10,9 @@
 #include <string.h>
 
 const char *const hj_workload_names[HJ_W_COUNT] = {
-    "register", "append",  "bank",   "session", "bounded", "once", "lock",   "stream", "queue",
-    "set",      "counter", "unique", "ttl",     "list",    "zset", "wait",   "group",  "topic",
-    "news",     "cache",   "broker", "sql",     "ledger",  "copy", "tenants"};
+    "register", "append",  "bank",   "session", "bounded", "once", "lock",    "stream", "queue",
+    "set",      "counter", "unique", "ttl",     "list",    "zset", "wait",    "group",  "topic",
+    "news",     "cache",   "broker", "sql",     "ledger",  "copy", "tenants", "calls"};
 
 struct hj_shared *hj_workload_shared(enum hj_workload w, const struct hj_options *o, struct hj_recorder *recorder)
 {
@@ -35,7 +35,7 @@ struct hj_shared *hj_workload_shared(enum hj_workload w, const struct hj_options
         hj_param(&recorder->h, "first-pipelined", HJ_FIRST_PIPELINED);
     if (w == HJ_W_LEDGER) /* keys have no constraints */
         hj_param(&recorder->h, "negative", 1);
-    if (w == HJ_W_BANK || w == HJ_W_LEDGER) {
+    if (w == HJ_W_BANK || w == HJ_W_LEDGER || w == HJ_W_CALLS) {
         hj_param(&recorder->h, "accounts", HJ_ACCOUNTS);
         hj_param(&recorder->h, "total", HJ_TOTAL);
     }
@@ -199,6 +199,8 @@ bool hj_workload_prepare(enum hj_workload w, struct hj_shared *s, struct hj_clie
         return hj_prepare_sql(c);
     if (w == HJ_W_LEDGER)
         return hj_prepare_ledger(c);
+    if (w == HJ_W_CALLS)
+        return hj_prepare_calls(c);
     return w != HJ_W_BANK || (s->o->uses_extension ? hj_prepare_accounts(c) : hj_prepare_bank(c));
 }
 
@@ -275,6 +277,9 @@ void hj_workload_step(enum hj_workload w, struct hj_shared *s, struct hj_client 
     case HJ_W_TENANTS:
         hj_step_tenants(s, c, worker);
         break;
+    case HJ_W_CALLS:
+        hj_step_calls(s, c);
+        break;
     case HJ_W_COUNT:
         HF_UNREACHABLE();
     }
@@ -322,6 +327,8 @@ static bool read_last(enum hj_workload w, struct hj_shared *s, struct hj_client 
         return hj_last_copy(s, c, key);
     case HJ_W_TENANTS:
         return hj_last_orders(s, c, key);
+    case HJ_W_CALLS:
+        return hj_last_journal(s, c);
     case HJ_W_BANK:
         if (s->o->uses_extension)
             hj_read_accounts(c);
@@ -348,7 +355,7 @@ static bool read_last(enum hj_workload w, struct hj_shared *s, struct hj_client 
 void hj_workload_finish(enum hj_workload w, struct hj_shared *s, struct hj_client *c, int64_t until)
 {
     struct hj_history *h = &c->recorder->h;
-    uint32_t n_keys = w == HJ_W_BANK || w == HJ_W_LEDGER ? 2 : h->keys.n;
+    uint32_t n_keys = w == HJ_W_BANK || w == HJ_W_LEDGER || w == HJ_W_CALLS ? 2 : h->keys.n;
 
     for (uint32_t key = 1; key < n_keys && !hj_interrupted; key++) {
         char name[HJ_KEY_BYTES];

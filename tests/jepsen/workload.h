@@ -15,6 +15,7 @@
  *     work_sql.c   list-append and transfers with SQL tables
  *     work_accounts.c the bank in a SQL table
  *     work_tenants.c tenants that are restored, dropped and created again
+ *     work_calls.c a bank of calls and timers
  *
  * Values are unique within a workload, so a reply identifies the write that it reflects. Keys are retired after a
  * number of operations, so that the history of each key stays short. */
@@ -131,6 +132,8 @@ bool hj_prepare_copy(struct hj_client *c);
 void hj_step_copy(struct hj_shared *s, struct hj_client *c, struct hj_worker *worker);
 bool hj_prepare_tenants(struct hj_shared *s, struct hj_client *c);
 void hj_step_tenants(struct hj_shared *s, struct hj_client *c, struct hj_worker *worker);
+bool hj_prepare_calls(struct hj_client *c);
+void hj_step_calls(struct hj_shared *s, struct hj_client *c);
 /* The final reads of a key. They return false if they must be retried. */
 bool hj_last_poll(struct hj_shared *s, struct hj_client *c, const char *key);
 bool hj_drain(struct hj_shared *s, struct hj_client *c, const char *key);
@@ -139,5 +142,6 @@ bool hj_last_elements(struct hj_shared *s, struct hj_client *c, const char *key)
 bool hj_last_broker(struct hj_shared *s, struct hj_client *c, const char *key);
 bool hj_last_orders(struct hj_shared *s, struct hj_client *c, const char *key);
 bool hj_last_copy(struct hj_shared *s, struct hj_client *c, const char *key);
+bool hj_last_journal(struct hj_shared *s, struct hj_client *c);
 
 #endif

@@ -159,6 +159,7 @@ int main(void)
     add_broker_tests(s);
     add_copy_tests(s);
     add_tenants_tests(s);
+    add_calls_tests(s);
     add_speed_tests(s);
     runner = srunner_create(s);
     srunner_run_all(runner, CK_NORMAL);

@@ -30,6 +30,7 @@ void add_news_tests(Suite *s);
 void add_broker_tests(Suite *s);
 void add_copy_tests(Suite *s);
 void add_tenants_tests(Suite *s);
+void add_calls_tests(Suite *s);
 void add_speed_tests(Suite *s);
 
 #endif
