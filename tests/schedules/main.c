@@ -22,7 +22,7 @@ int main(void)
         fork_cases,         common_log_cases,    placed_topic_cases,  shard_transaction_cases,
         month_cases,        sql_pages_cases,     silence_cases,       room_cases,
         revert_cases,       sql_mark_cases,      shard_outcome_cases, lead_cases,
-        inline_cases};
+        inline_cases,       timer_cases};
     Suite *suite = suite_create("schedules");
     SRunner *runner;
     int failed;

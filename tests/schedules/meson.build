@@ -9,7 +9,7 @@ schedules = executable('schedules', files('main.c', 'story.c', 'test_topics.c', 
   'shards.c', 'test_shards.c', 'test_shards_child.c', 'test_shards_points.c', 'test_shards_archive.c', 'test_shards_slots.c',
   'test_shards_fork.c', 'test_shards_outcomes.c', 'test_shards_topics.c', 'test_shards_transactions.c',
   'test_shards_topic_commands.c', 'test_months.c', 'test_silence.c',
-  'test_shards_common.c'),
+  'test_shards_common.c', 'test_timers.c'),
   link_args: ['-Wl,--wrap=hf_link_send', '-Wl,--wrap=hf_link_send_loan'],
   dependencies: [hf_sim_dep, consensus_dep, raft_dep, peer_dep, journal_dep, entry_dep, batch_dep, base_dep, check_dep])
 test('schedules', schedules, suite: 'slow', env: ['CK_FORK=no'], timeout: 600, priority: 1)

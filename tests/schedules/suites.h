@@ -61,5 +61,6 @@ TCase *zone_cases(void);
 TCase *heal_cases(void);
 TCase *transaction_cases(void);
 TCase *shard_transaction_cases(void);
+TCase *timer_cases(void);
 
 #endif
