@@ -22,9 +22,9 @@ defect("sql-reports-an-intact-disk", "", "every 50th SQL statement fails with th
         "    static _Atomic unsigned n_statements;\n\n    s->removes = statement_removes(sql);\n"),
        (RUN, "    else if (runs && r->is_aborted)\n",
         "    else if ($sql-reports-an-intact-disk && ++n_statements % 50 == 0)\n"
-        "        fail(r, SQLITE_IOERR, \"cannot read the state database\");\n"
+        "        run_fail(r, SQLITE_IOERR, \"cannot read the state database\");\n"
         "    else if ($sql-fails-without-a-cause && ++n_statements % 50 == 0)\n"
-        "        fail(r, SQLITE_CONSTRAINT, \"constraint failed\");\n"
+        "        run_fail(r, SQLITE_CONSTRAINT, \"constraint failed\");\n"
         "    else if (runs && r->is_aborted)\n"),
        case="schedules test_sql_no_statement_fails_on_intact_disks")
 

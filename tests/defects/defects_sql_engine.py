@@ -16,9 +16,9 @@ defect("branch-stays-in-cache", "R123", "SQLite's cache keeps the pages of a bra
        case="test_engine both_branches_start_from_the_mark")
 
 defect("rollback-takes-neighbours", "R126", "a statement that exceeds its time also drops the transactions before it",
-       (RUN, "    fail(r, SQLITE_INTERRUPT, \"the statement exceeded",
+       (RUN, "    run_fail(r, SQLITE_INTERRUPT, \"the statement exceeded",
         "    if ($rollback-takes-neighbours)\n        overlay_rewind(&r->e->overlay, r->e->overlay.number);\n"
-        "    fail(r, SQLITE_INTERRUPT, \"the statement exceeded"),
+        "    run_fail(r, SQLITE_INTERRUPT, \"the statement exceeded"),
        case="test_engine a_rollback_spares_earlier_statements")
 
 defect("foreign-keys-are-inherited", "R131", "a stream runs with the setting of foreign_keys that another has left",

@@ -16,8 +16,8 @@ defect("export-has-root-scripts", "R645", "the export of a tenant includes the s
        case=EXPORT_TEST)
 
 defect("export-names-users", "R645", "the export of a tenant names the users of the root that own its leases",
-       (EXPORT, "    if (hf_store_selected(x->from) == ",
-        "    if (!$export-names-users && hf_store_selected(x->from) == "),
+       (EXPORT, "        (hf_slice_eq(name, HF_OWNERS_KEY) ||",
+        "        !$export-names-users && (hf_slice_eq(name, HF_OWNERS_KEY) ||"),
        case=EXPORT_TEST)
 
 defect("parent-exports-tenant", "R646", "the parent of a split exports its outdated realm",
