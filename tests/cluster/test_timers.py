@@ -7,6 +7,7 @@ import time
 
 import restores
 import tenants
+from clusters import Audited
 from harness import Cluster, run_tests, shared, wait_for
 from replies import as_map, error_of, execute_in, in_multi, new_user, outcome, pipeline, rows, txn_branch, write_all
 from shards import Machines, Sharded
@@ -219,6 +220,26 @@ def test_permissions():
             timer = wait_failure(admin, "ann:t")
             assert timer["error"].startswith("NOPERM") and error in timer["error"], timer
         assert admin.call("GET", "ann:n") is None
+
+
+def test_client_pause():
+    with cluster() as (c, conn):
+        start = time.monotonic()
+        conn.call("HF.TIMER", "SET", "t", "IN", 300, "INCR", "n")
+        conn.call("CLIENT", "PAUSE", 800, "WRITE")
+        was_in_time = time.monotonic() - start < 0.29
+        wait_gone(conn)
+        assert time.monotonic() - start >= 0.79 or not was_in_time
+
+
+def test_audit():
+    with Audited(1) as c:
+        node = c.nodes[0]
+        tenants.create(node, "acme")
+        tenants.login(node, "acme").call("EVAL", "redis.call('HF.TIMER', 'SET', 't', 'IN', 0, 'SQL.EXEC', ARGV[1])", 0,
+                                         "CREATE TABLE made(n)")
+        line, = wait_for("the line", lambda: [line for line in c.lines(node) if line.get("reason") == "create table"])
+        assert (line["user"], line["tenant"], line["result"]) == ("acme", "acme", "ok") and line["index"], line
 
 
 def test_failover():

@@ -98,7 +98,7 @@ LAYERS = {
         "tables": "acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
         "split": "apply command common consensus datadir dispatch integrity members mesh placement propose",
         "reaper": "apply command dispatch mesh tenant",
-        "scheduler": "acl broker command timer topic",
+        "scheduler": "acl broker command sql timer topic",
         "replica": "split apply command consensus datadir dispatch integrity members operate propose proxy resp tenant "
                    "snapshot store broker compactor records tier archiver evictor quota tables distributor mesh "
                    "placement reaper route scheduler entry",
@@ -192,7 +192,7 @@ PUBLIC = {
              "tier_ops visit",
     "group": "beat ops visit",
     "transaction": "ops shards",
-    "sql": "once ops pages realm triggers",
+    "sql": "audit once ops pages realm triggers",
     "common": "absent peek realms",
     "apply": "current halt limit outline point replay rewrite",
 

@@ -2,6 +2,8 @@
  * whose rows ask for it. */
 #include "client/internal.h"
 
+#include "sql/audit.h"
+
 #include "base/util.h"
 
 /* The first word of an error, else empty. An empty reply means that the client left first, except for LOCAL commands,
@@ -117,7 +119,7 @@ static bool audit_inside(void *data, const struct hf_args *words)
         return true;
     name_objects(&e, command, words);
     if (command->flags & HF_CMD_SQL && hf_audit_wants(HF_AUDIT_SCHEMA))
-        client_audit_sql(&e, command, words, hf_slice(NULL, 0));
+        hf_sql_audit(&e, command, words, hf_slice(NULL, 0));
     else
         hf_audit_write(&e);
     if (command->flags & HF_CMD_WRAPS && command->visit != NULL)
@@ -146,7 +148,7 @@ void hf_login_audit(const struct hf_login *l, const struct hf_command *command, 
         return;
     }
     if (command->flags & HF_CMD_SQL) {
-        client_audit_sql(&e, command, args, answer);
+        hf_sql_audit(&e, command, args, answer);
         return;
     }
     name_objects(&e, command, args);

@@ -73,8 +73,4 @@ void hf_login_audit_connection(const struct hf_login *l, enum hf_audit_kind kind
 /* is_user: a user of this name exists. is_in: the login has succeeded. */
 void hf_login_audit_attempt(const struct hf_login *l, struct hf_slice user, bool is_user, bool is_in);
 
-/* audit_sql.c. `event` has the client, the position and the error of the whole command. */
-void client_audit_sql(const struct hf_audit_event *event, const struct hf_command *command, const struct hf_args *args,
-                      struct hf_slice answer);
-
 #endif

@@ -15,4 +15,8 @@ enum {
     HF_OP_TIMER_FAILED,                        /* bytes name, u64 revision, bytes error */
 };
 
+/* `_timer-fire name revision command...` is an atomic transaction that deletes or advances the timer, and runs the
+ * command. Unless the revision is current and due, its first part fails. */
+#define HF_COMMAND_TIMER_FIRE "_timer-fire"
+
 #endif

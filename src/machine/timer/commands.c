@@ -427,7 +427,7 @@ static void apply_take(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         advance(cx, t);
         hf_reply_ok(out);
     } else {
-        hf_reply_error(out, HF_ERR_TIMER_STALE);
+        hf_reply_error(out, "ERR the timer has changed or is not due");
     }
     hf_buf_free(&memory);
 }

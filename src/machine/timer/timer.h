@@ -82,10 +82,6 @@ struct hf_timer_metrics hf_timer_metrics(struct hf_stats *stats);
 
 /* ---- commands ------------------------------------------------------------------------------------ */
 
-/* `_timer-fire name revision command...` is an atomic transaction that deletes or advances the timer, and runs the
- * command. Unless the revision is current and due, it fails with HF_ERR_TIMER_STALE. */
-#define HF_COMMAND_TIMER_FIRE "_timer-fire"
-#define HF_ERR_TIMER_STALE    "ERR the timer has changed or is not due"
 /* `_timer-failed name revision error` records a failure and delays the next attempt. Returns 1, or 0 if the revision is
  * not current. */
 #define HF_COMMAND_TIMER_FAILED "_timer-failed"

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "command/ops.h"
 #include "command/point.h"
+#include "command/timer_ops.h"
 #include "common/common.h"
 #include "dispatch/internal.h"
 #include "map/recovery.h"
@@ -68,7 +69,7 @@ static bool find_write(void *data, const struct hf_args *words)
     return !*writes;
 }
 
-/* Internal commands other than EXEC come from nodes or from Kafka clients, and are not paused. */
+/* Internal commands other than EXEC and firings come from nodes or from Kafka clients, and are not paused. */
 static bool is_affected(const struct hf_dispatch_req *req, bool is_all)
 {
     const struct hf_command *row = req->command;
@@ -78,6 +79,8 @@ static bool is_affected(const struct hf_dispatch_req *req, bool is_all)
         row->visit(&req->args, &(struct hf_inside){.data = &writes, .on_command = find_write});
         return writes || is_all;
     }
+    if (strcmp(row->name, HF_COMMAND_TIMER_FIRE) == 0)
+        return true;
     if (row->id == UINT16_MAX || (row->flags & (HF_CMD_OPERATE | HF_CMD_NOGATE | HF_CMD_RIGHTS)))
         return false;
     return (row->flags & HF_CMD_WRITE) || (is_all && !(row->flags & HF_CMD_ADMIN));

@@ -18,6 +18,7 @@
 #include "command/placed.h"
 #include "command/stored_map.h"
 #include "command/timer_ops.h"
+#include "sql/audit.h"
 #include "timer/timer.h"
 #include "topic/place.h"
 #include "value/read.h"
@@ -328,6 +329,22 @@ static enum result result_of(const struct hf_dispatch_req *req)
     return hf_has_prefix_str(hf_value_error(hf_dispatch_reply(req)), HF_ERR_ATOMIC_START "1 ") ? STALE : FAILED;
 }
 
+/* No front end sees this command, and a script may have set the timer. */
+static void audit(const struct firing *f, const struct hf_dispatch_req *req)
+{
+    struct hf_args words = {req->args.at + FIRE_WORDS, req->args.n - FIRE_WORDS};
+    const struct hf_command *row = hf_command_find(words.at[0]);
+    const struct hf_rights_tenant *tenant = hf_tenants_of_realm(f->scheduler->rights, req->context.carrier.realm);
+    struct hf_audit_event event = {
+        .client = {.user = f->timer.user, .tenant = tenant != NULL ? hf_tenants_name(tenant) : hf_slice_str("")},
+        .error = hf_slice_str(req->outcome == HF_OUTCOME_UNKNOWN ? "UNKNOWN" : ""),
+        .index = req->entry,
+        .term = req->term};
+
+    if (row != NULL && (row->flags & HF_CMD_SQL))
+        hf_sql_audit(&event, row, &words, hf_slice(NULL, 0));
+}
+
 static void on_fired(struct hf_dispatch_req *req)
 {
     struct firing *f = req->data;
@@ -340,6 +357,8 @@ static void on_fired(struct hf_dispatch_req *req)
     hf_counter_add(s->metrics.firings, result == FIRED);
     if (result == FIRED && f->timer.state == HF_TIMER_PENDING && late_ms >= 0)
         hf_histogram_record(s->metrics.lateness_us, (uint64_t)late_ms * 1000);
+    if (hf_audit_wants(HF_AUDIT_SCHEMA) && (result == FIRED || req->outcome == HF_OUTCOME_UNKNOWN))
+        audit(f, req);
     if (result == FAILED)
         hf_buf_move(&f->error.buf, &req->reply.buf);
     hf_reply_free(&req->reply);

@@ -1,6 +1,5 @@
-/* audit_sql.c: the audit log's lines about SQL: one for each statement that changes the schema, and one for each
- * refusal. They contain the kind of statement and the names of objects, but never its text or its values. */
-#include "client/internal.h"
+/* audit.c: see audit.h. */
+#include "sql/audit.h"
 
 #include "pipeline/call.h"
 #include "pipeline/ddl.h"
@@ -96,8 +95,8 @@ static void audit_pages(struct hf_audit_event e, const struct hf_command *comman
         hf_audit_write(&e);
 }
 
-void client_audit_sql(const struct hf_audit_event *event, const struct hf_command *command, const struct hf_args *args,
-                      struct hf_slice answer)
+void hf_sql_audit(const struct hf_audit_event *event, const struct hf_command *command, const struct hf_args *args,
+                  struct hf_slice answer)
 {
     struct hf_reply none = {.discard = true};
     struct hf_reader in = hf_reader(answer);
