@@ -204,7 +204,8 @@ def test_a_call_is_one_transaction():
         assert "SQLITE_CONSTRAINT" in evaluate(conn, lost + " sql.exec('DELETE FROM accounts')")
         conn.call("SQL.EXEC", "CREATE TABLE child(parent REFERENCES moves DEFERRABLE INITIALLY DEFERRED)")
         assert "FOREIGN KEY" in evaluate(conn, "sql.command('SET', 'k', 1) sql.exec('INSERT INTO child VALUES (9)')")
-        aborts(in_multi(conn, ("SET", "k", 1), ("SQL.EXEC", move(1)), ("SQL.EXEC", move(100))), 3, "sql.exec", "REFUSED")
+        aborts(in_multi(conn, ("SET", "k", 1), ("SQL.EXEC", move(1)), ("SQL.EXEC", move(100))),
+               3, "sql.exec", "REFUSED")
         assert balances(conn) == UNTOUCHED and conn.call("DBSIZE") == 0
 
         assert conn.call("SQL.EXEC", move(1, "'x'")) == [b"columns", [b"result"], b"rows", [[1]], b"changes", 3,
@@ -310,7 +311,8 @@ def test_code_changes_with_its_transaction():
         for statement in ("DELETE FROM hf_code", "UPDATE HF_CODE SET source = ''", "INSERT INTO t VALUES (1)",
                           "INSERT INTO hf_code(label, source) VALUES ('', '')", "DROP TABLE hf_code",
                           "ALTER TABLE hf_code ADD x", "ALTER TABLE hf_code ALTER COLUMN source TO source INTEGER",
-                          "CREATE INDEX i ON hf_code(label)", "CREATE TRIGGER g AFTER INSERT ON hf_code BEGIN SELECT 1; END"):
+                          "CREATE INDEX i ON hf_code(label)",
+                          "CREATE TRIGGER g AFTER INSERT ON hf_code BEGIN SELECT 1; END"):
             assert error_of(conn, "SQL.EXEC", statement).startswith("SQLITE_AUTH only CALL hf_deploy"), statement
         conn.call("SQL.EXEC", "DROP TRIGGER forge")
 
@@ -361,7 +363,8 @@ def test_permissions():
         admin.call("ACL", "SETUSER", "teller", "~{default}moves", "%W~{shop}:function:move")
         teller.call("SQL.EXEC", move(1).replace("move", "MOVE"))
         teller.call("SQL.EXEC", "DATABASE", "shop", move(1))
-        assert [teller.call(command, "CALL whoami()")[3] for command in ("SQL.EXEC", "SQL.QUERY")] == [[[b"teller"]]] * 2
+        for command in "SQL.EXEC", "SQL.QUERY":
+            assert teller.call(command, "CALL whoami()")[3] == [[b"teller"]]
         assert [name for name, _ in rows(teller, "CALL hf_functions()")] == [b"move", b"whoami"]
 
         for i, rules in enumerate(["~function:* ~table:*", "~schema:* %R~table:*", "~schema:hf_code ~table:*",

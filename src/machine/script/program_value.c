@@ -9,7 +9,7 @@
 #include "types/collection.h"
 
 #include <math.h>
-#include <stdlib.h>
+#include <stdio.h>
 
 #define EXACT_MAX      (INT64_C(1) << 53)
 #define ERR_INEXACT    "the integer %s is beyond 2^53, where Lua's numbers are inexact; pass it as a text"
@@ -236,7 +236,7 @@ static void put_json_scalar(lua_State *L, int at, bool is_key, struct hf_buf *ou
         return;
     }
     if (lua_isboolean(L, at))
-        strcpy(text, value.integer != 0 ? "true" : "false");
+        snprintf(text, sizeof text, "%s", value.integer != 0 ? "true" : "false");
     else if (value.type != HF_SQL_NULL)
         text[hf_format_double(text, lua_tonumber(L, at), HF_LEVEL_FUNCTIONS)] = '\0';
     hf_buf_printf(out, is_key ? "\"%s\"" : "%s", text);
