@@ -468,7 +468,7 @@ STATELESS = spelled_out("""
     hf.shard|list,map,assign,unassign,check,untagged,split,prefer,pin,stage,lock,unlock,spare,sizes
     hf.tenant|use,create,limit,drop,list,info,stage,complete,switch
     hf.timer|set,cancel,get,list,resume,restore
-    sql.exec sql.query sql.export sql.database|create,alter,drop,dismiss,list sql.import|pages,finish
+    sql.exec sql.query sql.stats sql.export sql.database|create,alter,drop,dismiss,list sql.import|pages,finish
     sql.pages|nodes,end,unlock,commit,check
     ListOffsets Metadata OffsetCommit OffsetFetch FindCoordinator Heartbeat LeaveGroup DescribeGroups ListGroups
     ApiVersions CreateTopics DeleteTopics DeleteRecords InitProducerId OffsetForLeaderEpoch AddPartitionsToTxn

@@ -33,11 +33,13 @@ DATA = {
     "group": "HF.PRODUCE topic VALUE {mark} ; HF.GROUP COMMIT group topic 0 1",
     "timer": "HF.TIMER SET timer AT 4000000000000 SET timer {mark}",
     "rows": "SQL.EXEC \"CREATE TABLE rows AS SELECT '{mark}' AS v\"",
+    "code": "SQL.EXEC \"CALL hf_deploy('', 'return {{{mark} = function() end}}')\" ; SQL.EXEC 'CALL {mark}()'",
 }
 # What FLUSHALL leaves.
 REMOVAL = {SHA: "SCRIPT FLUSH", "lib": "FUNCTION FLUSH", "topic": "HF.TOPIC DELETE topic ; HF.TOPIC DELETE fresh",
            "group": "HF.GROUP DELETE group ; HF.TOPIC DELETE topic", "rows": "SQL.EXEC 'DROP TABLE IF EXISTS rows'",
-           "timer": "HF.TIMER CANCEL timer"}
+           "timer": "HF.TIMER CANCEL timer",
+           "code": "SQL.EXEC 'ALTER TABLE hf_code RENAME TO code' ; SQL.EXEC 'DROP TABLE IF EXISTS code'"}
 
 # "commands: arguments". After "#" come further names of DATA, and after "<" a command that must precede.
 # Other clients are blocked on `queue`, `events` and `waited`, and are subscribed to `channel`.
@@ -239,6 +241,8 @@ sql.query: DATABASE {{database}} "SELECT * FROM rows"
 sql.exec: "DELETE FROM rows RETURNING v"
 sql.exec: DATABASE {{database}} "DELETE FROM rows RETURNING v"
 sql.run: {{steps}} # rows
+sql.stats: # code
+sql.stats: DATABASE {{database}} LEADER # code
 sql.pages|begin sql.pages|end sql.pages|unlock sql.pages|nodes: {{database}} # rows
 sql.pages|check: {{database}} INCR k # rows
 sql.pages|begin: default {{version}} # rows
@@ -258,7 +262,7 @@ AFTER_USE = {"sql.database|alter", "sql.database|dismiss", "sql.database|list", 
              "sql.export", "hf.tenant|complete", "hf.timer|restore"}
 # The numbers in these replies depend on the clock, the connection or the cluster.
 VARYING = {"time", "hello", "client|id", "client|info", "wait", "waitaof", "hf.token", "hf.wait", "info",
-           "object|idletime", "xinfo|consumers", "hf.watch", "acl|genpass", "sql.run", "sql.pages|nodes",
+           "object|idletime", "xinfo|consumers", "hf.watch", "acl|genpass", "sql.run", "sql.pages|nodes", "sql.stats",
            "sentinel|master", "sentinel|masters", "sentinel|sentinels", "sentinel|ckquorum", "sentinel|myid"}
 
 

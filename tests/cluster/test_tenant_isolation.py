@@ -50,6 +50,8 @@ def comparable(name, reply):
         parts = reply.items() if isinstance(reply, dict) else reply
         if name == "sentinel|sentinels":  # it has a map for each other member; test_sentinel.py checks those
             parts = [part for part in parts if not isinstance(part, dict)]
+        if name == "sql.stats" and isinstance(reply, dict):  # the clusters differ in their members
+            parts = [part for part in parts if part[0] not in (b"node", b"leader")]
         texts = [comparable(name, part) for part in parts]
         if name == "sql.pages|nodes":  # the clusters differ in their number of members
             texts = set(texts)

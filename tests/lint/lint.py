@@ -192,7 +192,7 @@ PUBLIC = {
              "tier_ops visit",
     "group": "beat ops visit",
     "transaction": "ops shards",
-    "sql": "audit once ops pages realm triggers",
+    "sql": "audit once ops pages realm stats triggers",
     "common": "absent peek realms",
     "apply": "current halt limit outline point replay rewrite",
 

@@ -14,13 +14,13 @@ from kafka_wire import Kafka  # noqa: E402
 from tenants import create, login  # noqa: E402
 
 PAGE = TOP / "docs/reference/metrics.md"
-PRIVATE = {"tenant", "user", "database", "table", "topic", "group"}
+PRIVATE = {"tenant", "user", "database", "table", "function", "topic", "group"}
 INTRODUCTION = """# Metrics
 
 This page is generated from the output of a cluster (`tests/monitoring/test_reference.py --rewrite`); do not edit it.
 Each node serves its own metrics at `/metrics` on its HTTP port. Some appear only when their feature is in use, or only
 on the leader. Counters restart from 0 with the node. A histogram has the series `_bucket`, `_sum` and `_count`.
-Series with the label `tenant`, `user`, `database`, `table`, `topic` or `group` can need a login.
+Series with the label `tenant`, `user`, `database`, `table`, `function`, `topic` or `group` can need a login.
 [Monitoring](../operate/monitoring.md) describes that login, the alerts and the dashboard.
 
 | Metric | Type | Labels | Description |
@@ -62,6 +62,9 @@ def use_every_feature(c):
     leader.call("SQL.DATABASE", "CREATE", "acme")
     create(leader, "shop")
     tenant = login(leader, "shop")
+    for conn in leader, tenant:
+        conn.call("SQL.EXEC", "CALL hf_deploy('', 'return {f = function() end}')")
+        conn.call("SQL.EXEC", "CALL f()")
     Kafka(leader.kafka_port).metadata("events")
     wait_for("a base", lambda: leader.info("archive")["archive_newest_index"] != "0")
     leader.call("SET", "k", "v")

@@ -1,4 +1,4 @@
-/* series.h: gauges whose labels come and go, such as one for each consumer group. They are part of a registry of
+/* series.h: series whose labels come and go, such as one for each consumer group. They are part of a registry of
  * stats.h, and are replaced all at once. */
 #ifndef HF_BASE_SERIES_H
 #define HF_BASE_SERIES_H
@@ -14,6 +14,8 @@ struct hf_sample {
  * Thread-safe. */
 void hf_stats_set_series(struct hf_stats *st, const char *name, const char *label_name, const char *help,
                          const struct hf_sample *samples, size_t n);
+/* The same for a counter with any labels. It takes over their lines, which are in the text format of Prometheus. */
+void hf_stats_set_counters(struct hf_stats *st, const char *name, const char *help, struct hf_buf *lines);
 
 /* Calls cb for each counter of this name, with its labels and its value since the mark. Otherwise like the next. */
 void hf_stats_counters(struct hf_stats *st, const char *name, void (*cb)(void *arg, const char *labels, uint64_t value),

@@ -13,7 +13,7 @@
 #include <pthread.h>
 #include <stdio.h>
 
-enum metric_kind { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM, METRIC_SERIES };
+enum metric_kind { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM, METRIC_SERIES, METRIC_COUNTERS };
 
 struct metric {
     struct hf_table_link link;
@@ -60,7 +60,7 @@ void hf_stats_free(struct hf_stats *st)
         struct metric *m = st->first;
 
         st->first = m->next;
-        if (m->kind == METRIC_SERIES)
+        if (m->kind == METRIC_SERIES || m->kind == METRIC_COUNTERS)
             hf_buf_free(&m->series);
         hf_free(m->labels);
         hf_free(m);
@@ -135,6 +135,20 @@ struct hf_histogram *hf_stats_histogram(struct hf_stats *st, const char *name, c
     return &find_or_add(st, METRIC_HISTOGRAM, name, labels, help)->histogram;
 }
 
+static void replace_lines(struct hf_stats *st, struct metric *m, struct hf_buf *lines)
+{
+    pthread_mutex_lock(&st->lock);
+    hf_buf_free(&m->series);
+    m->series = *lines;
+    pthread_mutex_unlock(&st->lock);
+    *lines = (struct hf_buf){0};
+}
+
+void hf_stats_set_counters(struct hf_stats *st, const char *name, const char *help, struct hf_buf *lines)
+{
+    replace_lines(st, find_or_add(st, METRIC_COUNTERS, name, NULL, help), lines);
+}
+
 void hf_stats_set_series(struct hf_stats *st, const char *name, const char *label_name, const char *help,
                          const struct hf_sample *samples, size_t n)
 {
@@ -153,10 +167,7 @@ void hf_stats_set_series(struct hf_stats *st, const char *name, const char *labe
         }
         hf_buf_printf(&lines, "\"} %" PRId64 "\n", samples[i].value);
     }
-    pthread_mutex_lock(&st->lock);
-    hf_buf_free(&m->series);
-    m->series = lines;
-    pthread_mutex_unlock(&st->lock);
+    replace_lines(st, m, &lines);
 }
 
 void hf_stats_histograms(struct hf_stats *st, const char *name,
@@ -262,6 +273,7 @@ void hf_stats_mark(struct hf_stats *st)
             break;
         case METRIC_GAUGE:
         case METRIC_SERIES:
+        case METRIC_COUNTERS:
             break;
         case METRIC_HISTOGRAM:
             mark(&m->histogram_mark.count, &m->histogram.count);
@@ -367,6 +379,7 @@ static void print_metric(struct hf_buf *out, const struct metric *m)
         print_histogram(out, m);
         break;
     case METRIC_SERIES:
+    case METRIC_COUNTERS:
         hf_buf_put(out, m->series.data, m->series.len);
         break;
     }
@@ -376,6 +389,7 @@ static const char *kind_name(enum metric_kind kind)
 {
     switch (kind) {
     case METRIC_COUNTER:
+    case METRIC_COUNTERS:
         return "counter";
     case METRIC_GAUGE:
     case METRIC_SERIES:

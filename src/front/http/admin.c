@@ -303,6 +303,8 @@ static void make_page(void *arg)
     struct hf_admin *a = p->admin;
     struct hf_node_status *status = a->config.status(a->config.data); /* also updates gauges */
 
+    if (is_metrics(p) && a->config.measure != NULL)
+        a->config.measure(a->config.data);
     hf_http_page_make((enum hf_http_page)(p - a->pages), a->config.stats, status, &p->answer);
     hf_free(status);
     for (unsigned i = 0; i < p->n_scrapes && a->config.access != NULL; i++)

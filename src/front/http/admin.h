@@ -81,6 +81,7 @@ struct hf_admin_config {
     struct hf_env *loop;        /* of the node, from uv/uv_env.h */
     struct hf_stats *stats;
     struct hf_node_status *(*status)(void *data); /* called on `loop`; returns one allocated block */
+    void (*measure)(void *data);                  /* called on `loop` before /metrics is generated; may be NULL */
     /* Called on `loop`. The request has only its address, host, authorization, is_encrypted and is_forwarded.
      * NULL: no request sees names. */
     enum hf_admin_access (*access)(void *data, const struct hf_admin_request *r);

@@ -38,4 +38,8 @@ bool sql_seems_to_read(const struct hf_args *args);
 /* Of a command that hf_sql_request has accepted. */
 struct hf_sql_demand sql_demand_of(const struct hf_args *args);
 
+/* rows.c. Any use of a named database needs read or write access to the key that this visits. The tables are checked by
+ * the engine. */
+void sql_visit_database(struct hf_slice name, const struct hf_inside *inside);
+
 #endif

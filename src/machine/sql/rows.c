@@ -47,17 +47,20 @@ static void read_nothing(struct hf_read_ctx *cx, const struct hf_args *args, str
     hf_reply_error(out, ERR_PLACE);
 }
 
-/* Any use of a named database needs read or write access to this key. The tables are checked by the engine. */
-static void visit_database(const struct hf_args *args, const struct hf_inside *inside)
+void sql_visit_database(struct hf_slice name, const struct hf_inside *inside)
 {
-    static thread_local char key[sizeof "{}:database" + HF_PAGES_NAME_MAX]; /* a refusal borrows it */
-    struct hf_slice name = hf_sql_database_name(args);
+    static thread_local char key[sizeof "{}:database" + HF_PAGES_NAME_MAX];          /* a refusal borrows it */
     int len = name.len < HF_PAGES_NAME_MAX ? (int)name.len : (int)HF_PAGES_NAME_MAX; /* no database has a longer one */
 
     if (inside->on_key == NULL || hf_slice_eq(name, hf_slice_str(HF_SQL_DEFAULT_DATABASE)))
         return;
     snprintf(key, sizeof key, "{%.*s}:database", len, (const char *)name.ptr);
     (void)inside->on_key(inside->data, hf_slice_str(key), false, 0);
+}
+
+static void visit_database(const struct hf_args *args, const struct hf_inside *inside)
+{
+    sql_visit_database(hf_sql_database_name(args), inside);
 }
 
 static int32_t slot_of_database(const struct hf_args *args)

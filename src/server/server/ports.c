@@ -155,6 +155,14 @@ static struct hf_node_status *status_for_http(void *data)
     return hf_server_status(s);
 }
 
+static void measure_for_http(void *data)
+{
+    const struct hf_server *s = data;
+
+    if (s->node != NULL)
+        hf_tables_measure(hf_replica_tables(s->node));
+}
+
 static int open_http(struct hf_server *s, char *why, size_t why_size)
 {
     const struct hf_config *c = &s->config;
@@ -164,6 +172,7 @@ static int open_http(struct hf_server *s, char *why, size_t why_size)
                                     .loop = s->env,
                                     .stats = s->stats,
                                     .status = status_for_http,
+                                    .measure = measure_for_http,
                                     .access = hf_scrape_access,
                                     .data = s};
     struct hf_ui_config ui = {.env = s->env,

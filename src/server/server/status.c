@@ -136,7 +136,10 @@ static void other_clients(void *data, bool (*cb)(void *arg, struct hf_client *cl
 
 static void config_resetstat(void *data)
 {
-    hf_stats_mark(((struct hf_server *)data)->stats);
+    struct hf_server *s = data;
+
+    hf_stats_mark(s->stats);
+    hf_tables_mark_stats(hf_replica_tables(s->node));
 }
 
 static void history(void *data, uint32_t seconds, struct hf_reply *out)

@@ -21,6 +21,7 @@
 #include "dispatch/internal.h"
 #include "dispatch/realm.h"
 #include "entry/level.h"
+#include "sql/stats.h"
 
 #include <inttypes.h>
 
@@ -763,7 +764,7 @@ static void enter_lane(struct hf_lane *lane, struct hf_dispatch_req *req)
     if (lane->realm != 0)
         req->context.carrier.realm = lane->realm;
     hook = hf_dispatch_hook(req);
-    req->is_for_leader = hook && hook->is_for_leader;
+    req->is_for_leader = hook && (hook->is_for_leader || hf_sql_stats_asks_leader(req->command, &req->args));
     req->seq = ++lane->seq;
     if (d->entered_lane != lane->id) /* the commands of a pipeline have arrived together */
         d->entered_ns = d->env->boot_ns(d->env);

@@ -264,8 +264,8 @@ static inline void hf_dispatch_format_error(struct hf_dispatch_req *req)
     hf_cause_format(req->cause, req->detail, &req->reply);
 }
 
-/* Extends one command of HF_GROUP_TOPIC, or with HF_CMD_NOGATE, on the node that runs it, which need not be the node of
- * its client. It does not see the command inside another one. */
+/* Extends SQL.STATS, or one command of HF_GROUP_TOPIC or with HF_CMD_NOGATE, on the node that runs it, which need not
+ * be the node of its client. It does not see the command inside another one. */
 struct hf_command_hook {
     void *data;
     const struct hf_command *command;

@@ -348,7 +348,8 @@ static void on_read(struct hf_state_read *read)
         return;
     if (hf_dispatch_is_of_topics(req) && hf_dispatch_wait_for_topic(req))
         return;
-    if (req->command->flags & HF_CMD_NOGATE && !lane->is_closed && hf_dispatch_call_hook(req))
+    if ((req->command->flags & HF_CMD_NOGATE || req->command->doc.group == HF_GROUP_SQL) && !lane->is_closed &&
+        hf_dispatch_call_hook(req))
         return;
     hf_dispatch_landed(req);
     hf_dispatch_finish(req, END_RAN);

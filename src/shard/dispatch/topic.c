@@ -11,7 +11,8 @@ void hf_dispatcher_add_hook(struct hf_dispatcher *d, struct hf_command_hook *hoo
 
 struct hf_command_hook *hf_dispatch_hook(const struct hf_dispatch_req *req)
 {
-    bool may_have = hf_dispatch_is_of_topics(req) || (req->command->flags & HF_CMD_NOGATE);
+    bool may_have = hf_dispatch_is_of_topics(req) || (req->command->flags & HF_CMD_NOGATE) ||
+                    (req->command->doc.group == HF_GROUP_SQL && !(req->command->flags & HF_CMD_SQL));
     struct hf_command_hook *hook = may_have ? req->lane->d->hooks : NULL;
 
     while (hook && hook->command != req->command)

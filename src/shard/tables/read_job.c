@@ -4,6 +4,7 @@
 #include "script/script.h"
 #include "sql/realm.h"
 #include "sql/sql.h"
+#include "tables/call_stats.h"
 
 /* After this much time or output a job returns, so that its replies are delivered and other lanes get their turn. */
 #define JOB_NS    2000000u
@@ -61,6 +62,13 @@ static bool should_stop(void *data)
            atomic_load_explicit(job->running->is_canceled, memory_order_relaxed);
 }
 
+static void on_call(void *data, struct hf_slice function, enum hf_call_outcome outcome, uint64_t elapsed_us)
+{
+    const struct hf_read_job *job = data;
+
+    hf_call_stats_note(&job->running->calls, function, outcome, elapsed_us);
+}
+
 /* The node of a client that has reached the leader as HF_SQL_OPEN_WRITE must continue to forward its requests. */
 static void name_transaction(struct hf_read_job *job, const struct hf_pipeline *pipeline, struct hf_buf *bytes)
 {
@@ -105,6 +113,7 @@ static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, 
                                                 job->snapshot->options & HF_PAGES_RECURSIVE_TRIGGERS,
                                             .after_transaction = job->continued ? &latest : NULL,
                                             .should_stop = should_stop,
+                                            .on_call = on_call,
                                             .interpret = job->level >= HF_LEVEL_FUNCTIONS ? hf_script_interpret : NULL,
                                             .user_name = q->user_name,
                                             .data = job};

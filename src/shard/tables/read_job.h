@@ -32,6 +32,7 @@ struct hf_query {
     enum hf_query_end end;
     struct hf_reply reply;
     struct hf_buf resumed; /* with NEEDS_WRITER in a deferred transaction: the pipeline with its reads */
+    struct hf_buf calls;   /* from hf_call_stats_note */
     enum hf_engine_pragma pragma;
     uint64_t duration_ns;
 };

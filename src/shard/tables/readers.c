@@ -29,6 +29,7 @@
 #include "base/util.h"
 #include "dispatch/meter.h"
 #include "sql/sql.h"
+#include "tables/call_stats.h"
 #include "tables/connection.h"
 #include "tables/migrations.h"
 #include "tables/probe.h"
@@ -693,6 +694,11 @@ static bool deliver(struct reader *reader, struct hf_query *q)
     if (q == reader->work.opener && !admit_opener(reader, q))
         return true;
     hf_histogram_record(r->duration_us, q->duration_ns / 1000);
+    if (q->end == HF_QUERY_DONE && q->calls.len != 0)
+        hf_call_stats_count(
+            r->config.call_stats,
+            (struct hf_call_database){reader->work.realm, database_of(q->req), reader->work.snapshot->file},
+            hf_buf_slice(&q->calls), false);
     hf_payer_take_over(hf_lane_payer(q->req->lane), q->reply.buf.data);
     q->req->reply = q->reply;
     q->req->index = reader->work.snapshot->index;
@@ -718,6 +724,7 @@ static struct hf_query *finish_line(struct reader *reader, struct hf_query *q)
         hf_rights_release_sql(&q->rights);
         hf_reply_free(&q->reply);
         hf_buf_free(&q->resumed);
+        hf_buf_free(&q->calls);
     }
     if (is_stopped && atomic_load(&line->is_canceled))
         hf_counter_add(r->canceled_total, 1);

@@ -21,6 +21,7 @@ struct hf_readers_config {
     struct hf_versions *versions;
     struct hf_holders *holders; /* may be NULL */
     struct hf_stats *stats;
+    struct hf_call_stats *call_stats;
     const struct hf_sql_limits *limits; /* may change at any time */
     const char *temp_dir;
     uint64_t node_id;

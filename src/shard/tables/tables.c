@@ -5,6 +5,7 @@
 #include "command/budget.h"
 #include "command/point.h"
 #include "sql/pages.h"
+#include "tables/call_stats.h"
 #include "tables/marks.h"
 #include "tables/page_readers.h"
 #include "tables/readers.h"
@@ -16,6 +17,7 @@ struct hf_tables {
     struct hf_budget_settings budget;
     int64_t script_steps;
     struct hf_versions *versions;
+    struct hf_call_stats *call_stats;
     struct hf_sql_writers *writers;
     struct hf_readers *readers;
     struct hf_page_readers *page_readers;
@@ -73,18 +75,20 @@ struct hf_tables *hf_tables_open(const struct hf_tables_parts *parts, const stru
 
     t->limits = limits->statement_ms != 0 ? *limits : HF_SQL_LIMITS_DEFAULT;
     t->versions = hf_versions_open(parts->env, parts->consensus);
+    t->call_stats = hf_call_stats_open(parts);
     t->readers = hf_readers_open(&(struct hf_readers_config){.env = parts->env,
                                                              .state = parts->state,
                                                              .proposer = parts->proposer,
                                                              .versions = t->versions,
                                                              .holders = parts->holders,
                                                              .stats = parts->stats,
+                                                             .call_stats = t->call_stats,
                                                              .limits = &t->limits,
                                                              .temp_dir = parts->temp_dir,
                                                              .node_id = parts->node_id,
                                                              .seed = ~parts->seed});
     t->page_readers = hf_page_readers_open(parts, &t->limits);
-    t->writers = hf_sql_writers_open(parts, &t->limits, t->versions, t->readers);
+    t->writers = hf_sql_writers_open(parts, &t->limits, t->versions, t->readers, t->call_stats);
     hf_dispatcher_set_sql(parts->dispatcher, &(struct hf_dispatch_sql){t, on_write, on_read, defers, has_deferred,
                                                                        on_forward, on_leave, hf_write_resolve});
     return t;
@@ -101,6 +105,16 @@ void hf_tables_set_limits(struct hf_tables *t, const struct hf_sql_limits *limit
 {
     t->limits = *limits;
     follow_settings(t);
+}
+
+void hf_tables_mark_stats(struct hf_tables *t)
+{
+    hf_call_stats_mark(t->call_stats);
+}
+
+void hf_tables_measure(const struct hf_tables *t)
+{
+    hf_call_stats_measure(t->call_stats);
 }
 
 void hf_tables_on_role(void *data, uint64_t led_term)
@@ -162,5 +176,6 @@ void hf_tables_close(struct hf_tables *t)
     hf_readers_close(t->readers);
     hf_page_readers_close(t->page_readers);
     hf_versions_close(t->versions);
+    hf_call_stats_close(t->call_stats);
     hf_free(t);
 }

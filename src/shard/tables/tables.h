@@ -14,6 +14,7 @@
  *   nested.c      statements inside MULTI, HF.TXN, HF.ONCE and HF.FENCED
  *   versions.c    the check of a new schema by the member with the oldest SQLite
  *   index_faults.c  the report of duplicates, and of indexes that cannot be rebuilt
+ *   call_stats.c  the figures of functions
  *   connection.c  the account of an engine's memory
  *   readers.c     requests that only read, on any node
  *   read_job.c    the work of their threads
@@ -49,6 +50,9 @@ void hf_tables_setup(void);
 struct hf_tables *hf_tables_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits);
 /* Takes effect from the next request on. */
 void hf_tables_set_limits(struct hf_tables *t, const struct hf_sql_limits *limits);
+/* For the figures of functions: implements CONFIG RESETSTAT, and updates the metrics. */
+void hf_tables_mark_stats(struct hf_tables *t);
+void hf_tables_measure(const struct hf_tables *t);
 
 /* The functions below accept NULL, except for hf_tables_on_role and hf_tables_on_setting. */
 

@@ -6,6 +6,7 @@
 #include "pipeline/schema_events.h"
 #include "script/script.h"
 #include "store/realm_pages.h"
+#include "tables/call_stats.h"
 #include "tables/nested.h"
 #include "tables/summaries.h"
 
@@ -358,6 +359,13 @@ static bool put_command(void *data, const struct hf_slice *words, size_t n, stru
     return hf_sql_put_command(job->level, words, n, out, error);
 }
 
+static void on_call(void *data, struct hf_slice function, enum hf_call_outcome outcome, uint64_t elapsed_us)
+{
+    const struct hf_write_job *job = data;
+
+    hf_call_stats_note(&job->running->result.calls, function, outcome, elapsed_us);
+}
+
 static bool continues_in_engine(const struct hf_write_request *request)
 {
     return request->continues && (request->pages == NULL || !request->pages->is_first);
@@ -375,6 +383,7 @@ void hf_write_job_run(struct hf_write_job *job)
                                       .voters = job->voters,
                                       .should_stop = should_stop,
                                       .command = put_command,
+                                      .on_call = on_call,
                                       .interpret = job->level >= HF_LEVEL_FUNCTIONS ? hf_script_interpret : NULL,
                                       .data = job};
     uint64_t held_bytes = 0, start_ns = job->env->boot_ns(job->env);

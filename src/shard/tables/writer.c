@@ -25,6 +25,7 @@
 #include "command/ops.h"
 #include "dispatch/delay.h"
 #include "dispatch/meter.h"
+#include "tables/call_stats.h"
 #include "tables/marks.h"
 #include "tables/migrations.h"
 #include "tables/nested.h"
@@ -104,6 +105,7 @@ static void drop_result(struct hf_sql_writer *s, struct hf_write *w)
     hf_plan_free(&w->request.result.plan);
     hf_reply_free(&w->request.result.reply);
     hf_buf_free(&w->request.result.schemas);
+    hf_buf_free(&w->request.result.calls);
     w->request.result = (struct hf_write_result){0};
 }
 
@@ -154,8 +156,18 @@ static void pass_turn(struct hf_sql_writer *s)
 
 /* ---- the end of a write ------------------------------------------------------------------------------- */
 
+/* The statements of the write will not run again. */
+static void count_calls(const struct hf_sql_writer *s, const struct hf_write *w, bool has_failed)
+{
+    if (w->request.result.calls.len != 0)
+        hf_call_stats_count(s->all->call_stats,
+                            (struct hf_call_database){s->realm.id, s->shown, w->request.sender.database.file},
+                            hf_buf_slice(&w->request.result.calls), has_failed);
+}
+
 void hf_sql_writer_answer(struct hf_sql_writer *s, struct hf_write *w, uint64_t index)
 {
+    count_calls(s, w, hf_reply_first_tag(hf_dispatch_reply(w->req)) == HF_REPLY_ERROR);
     hf_open_on_answered(s, w);
     hf_dispatch_end_sql(w->req, HF_FATE_APPLIED, index);
     discard(s, w);
@@ -183,6 +195,7 @@ static void end_partly_applied(struct hf_write *w)
 
 static void reject(struct hf_sql_writer *s, struct hf_write *w, enum hf_cause cause)
 {
+    count_calls(s, w, true);
     if (w->is_partly_applied)
         end_partly_applied(w);
     else if (w->request.pages != NULL)
@@ -295,6 +308,7 @@ static void requeue(struct hf_sql_writer *s, struct hf_write *w)
         reject(s, w, HF_CAUSE_NONE);
         return;
     }
+    count_calls(s, w, false);
     take_out(s, w);
     w->stage = HF_WRITE_WAITING;
     insert(s, w, is_lagging ? s->waiting : NULL);
@@ -382,6 +396,7 @@ static void on_proposed(struct hf_propose_req *proposal, enum hf_fate fate, stru
     } else {
         hf_sql_writers_unsettle(s->all);
         hf_sql_writer_break(s);
+        count_calls(s, w, false);
         hf_dispatch_end_sql(w->req, HF_FATE_UNKNOWN, 0);
         discard(s, w);
     }

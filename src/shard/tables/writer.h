@@ -143,6 +143,7 @@ struct hf_sql_writers {
     const struct hf_sql_limits *limits;
     struct hf_versions *versions;
     struct hf_readers *readers;
+    struct hf_call_stats *call_stats;
     struct hf_prng prng;
     bool is_stopped;
     uint64_t term; /* that this node leads; 0 = none */
@@ -247,7 +248,8 @@ struct hf_sql_writer {
 
 /* writers.c. The contracts are those of tables.h and of hf_dispatch_sql. */
 struct hf_sql_writers *hf_sql_writers_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits,
-                                           struct hf_versions *versions, struct hf_readers *readers);
+                                           struct hf_versions *versions, struct hf_readers *readers,
+                                           struct hf_call_stats *call_stats);
 void hf_sql_writers_write(struct hf_sql_writers *all, struct hf_dispatch_req *req, struct hf_plan *plan, uint64_t term);
 void hf_sql_writers_leave(struct hf_sql_writers *all, const struct hf_lane *lane);
 void hf_sql_writers_on_role(struct hf_sql_writers *all, uint64_t led_term);

@@ -300,7 +300,8 @@ void hf_sql_writers_on_role(struct hf_sql_writers *all, uint64_t led_term)
 /* ---- life --------------------------------------------------------------------------------------------- */
 
 struct hf_sql_writers *hf_sql_writers_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits,
-                                           struct hf_versions *versions, struct hf_readers *readers)
+                                           struct hf_versions *versions, struct hf_readers *readers,
+                                           struct hf_call_stats *call_stats)
 {
     struct hf_sql_writers *all = hf_calloc(1, sizeof *all);
     struct hf_stats *stats = parts->stats;
@@ -309,6 +310,7 @@ struct hf_sql_writers *hf_sql_writers_open(const struct hf_tables_parts *parts, 
     all->limits = limits;
     all->versions = versions;
     all->readers = readers;
+    all->call_stats = call_stats;
     hf_prng_seed(&all->prng, parts->seed);
     all->idle_timer = (struct hf_timer){.data = all, .cb = trim_idle};
     all->closer.name = HF_THREAD_SQL_CLOSE;
