@@ -17,6 +17,8 @@ const VIEWS = [
     `topics?group=${WIDE}`,
     'sql',
     `sql?table=${WIDE}`,
+    'functions?database=wide&source=1',
+    'timers',
     'console',
 ];
 
@@ -29,6 +31,9 @@ async function put_wide_texts() {
         ['HF.PRODUCE', WIDE, 'KEY', 'k'.repeat(900), 'VALUE', 'v'.repeat(900)],
         ['HF.GROUP', 'COMMIT', WIDE, WIDE, 0, 0],
         ['SQL.EXEC', `CREATE TABLE IF NOT EXISTS ${WIDE} (${WIDE} DEFAULT '${WIDE}')`],
+        ['SQL.DATABASE', 'CREATE', 'wide'],
+        ['SQL.EXEC', 'DATABASE', 'wide', 'CALL hf_deploy(?, ?)', WIDE, `return {${'w'.repeat(64)} = function() end}`],
+        ['HF.TIMER', 'SET', WIDE, 'IN', 3600e3, 'SET', WIDE, WIDE],
         ['CONFIG', 'SET', 'slowlog-log-slower-than', 0],
         ['ECHO', 'e'.repeat(900)],
         ['CONFIG', 'SET', 'slowlog-log-slower-than', 10000],

@@ -6,6 +6,7 @@ import * as copies from './copies.js';
 import * as edit from './edit.js';
 import * as failover from './failover.js';
 import * as faults from './faults.js';
+import * as functions from './functions.js';
 import * as keys from './keys.js';
 import * as look from './look.js';
 import * as rights from './rights.js';
@@ -18,7 +19,7 @@ import * as topics from './topics.js';
 import * as upgrade from './upgrade.js';
 
 const wanted = process.argv.slice(2).filter((arg) => !arg.startsWith('--'));
-const views = [summary, look, keys, edit, topics, sql, tenants, space, archive, rights];
+const views = [summary, look, keys, edit, topics, sql, functions, tenants, space, archive, rights];
 const suites = process.argv.includes('--pictures')
     ? [await import('./pictures.js')]
     : [...views, failover, faults, copies, shards, upgrade];

@@ -4,6 +4,7 @@ import { activity } from './activity.js';
 import { cluster, look, members, name_of, reachable } from './cluster.js';
 import { console_view } from './console.js';
 import { h, show } from './dom.js';
+import { functions } from './functions.js';
 import { keys } from './keys.js';
 import { is_sharded, probe_shards } from './listing.js';
 import { load } from './load.js';
@@ -24,9 +25,10 @@ import { shards_view } from './shards.js';
 import { sql } from './sql.js';
 import { tenants } from './tenants.js';
 import { clock, duration, shown } from './text.js';
+import { timers } from './timers.js';
 import { topics } from './topics.js';
 
-const VIEWS_OF_DATA = [keys, topics, sql, console_view];
+const VIEWS_OF_DATA = [keys, topics, sql, functions, timers, console_view];
 const VIEWS =
     tenant === null ? [overview, shards_view, tenants, load, activity, members_view, ...VIEWS_OF_DATA] : VIEWS_OF_DATA;
 /* These describe the nodes of one shard. */

@@ -1,5 +1,5 @@
 /* Says what a user may not see, and leaves the rest of a view as it is. */
-import { h } from './dom.js';
+import { h, show } from './dom.js';
 import { error_of } from './reply.js';
 
 /* replies: those that are errors are told, each one once. */
@@ -20,4 +20,16 @@ export function refusals(replies) {
             ),
         )
     );
+}
+
+/* Shows the promised children if they are still wanted. A failure replaces the former ones, which may be outdated. */
+export async function show_current(parent, promise, is_wanted) {
+    try {
+        const children = await promise;
+
+        if (is_wanted()) show(parent, children);
+    } catch (failure) {
+        if (failure.why && is_wanted()) show(parent, refusals([{ error: failure.message }]));
+        throw failure;
+    }
 }

@@ -1,15 +1,14 @@
 /* SQL tables: a browser for the schema, and a box that runs one statement. The address selects the database and the
  * table. */
+import { build_selector, DEFAULT, in_database, query_of } from './database.js';
 import { h, show, table } from './dom.js';
 import { put_text, take_text } from './link.js';
 import { refusals } from './refusal.js';
 import { cut_of, error_of, fields, is_text, number, text_in } from './reply.js';
-import { keep, kept, permitted, read, run, tenant } from './server.js';
+import { keep, kept, permitted, read, run } from './server.js';
 import { count, duration, escaped, plural, shown, size } from './text.js';
 
-const DEFAULT = 'default';
 const NAMES_MAX = 500,
-    SUGGESTIONS_MAX = 50,
     ROWS_MAX = 500,
     CELLS_MAX = 20000;
 const NAMES = `SELECT name, type FROM sqlite_master
@@ -28,32 +27,11 @@ const rows_of = (reply) => (error_of(reply) ? [] : (fields(reply).rows ?? []));
 const name_of = (name) => shown(name, { chars: 120, is_name: true });
 const is_chosen = (name) => JSON.stringify(name) === JSON.stringify(chosen);
 
-const in_database = (name, command, ...words) => [command, ...(name === DEFAULT ? [] : ['DATABASE', name]), ...words];
-const query_of = (name) => new URLSearchParams(name === DEFAULT ? {} : { database: name });
-
 /* ---- the database ------------------------------------------------------------------------------------------------ */
-
-/* There can be too many databases for a list, and a user may lack the permission to list them. The name is therefore
- * typed, and the first names that begin with it are suggested. */
-async function suggest() {
-    const typed = parts.database.value;
-    const pattern = `${typed.trim().replace(/[^\w.-]/g, '\\$&')}*`;
-    const list = ['SQL.DATABASE', 'LIST', 'MATCH', pattern, 'COUNT', SUGGESTIONS_MAX];
-
-    try {
-        const [reply] = (await permitted({ list: [list] })).has('list') ? await run([list]) : [];
-        const found = Array.isArray(reply) ? reply[1].map((each) => fields(each).name) : [];
-
-        if (typed === parts.database.value)
-            parts.suggestions.replaceChildren(...found.map((value) => h('option', { value })));
-    } catch (failure) {
-        if (!failure.why) throw failure;
-    }
-}
 
 /* Nothing of the former database stays, including the consent to change it. */
 function use(name) {
-    parts.database.value = name === DEFAULT ? '' : name;
+    parts.selector.put(name);
     if (name === database) return;
     database = name;
     chosen = names = null;
@@ -62,34 +40,10 @@ function use(name) {
     show_outcome('', false);
 }
 
-function on_database(event) {
-    const name = parts.database.value.trim() || DEFAULT;
-
-    event.preventDefault();
+function on_database(name) {
     if (name === database) return;
     use(name);
     location.hash = `#/sql?${query_of(name)}`;
-}
-
-function build_selector() {
-    parts.suggestions = h('datalist', { id: 'sql-databases' });
-    parts.database = h('input', {
-        id: 'sql-database',
-        list: 'sql-databases',
-        placeholder: DEFAULT,
-        autocapitalize: 'none',
-        autocomplete: 'off',
-        spellcheck: 'false',
-        onfocus: suggest,
-        oninput: suggest,
-        onchange: on_database,
-    });
-    return h(
-        'form',
-        { class: 'bar', onsubmit: on_database, hidden: tenant !== null },
-        h('label', null, 'Database', parts.database),
-        parts.suggestions,
-    );
 }
 
 /* ---- the query box ----------------------------------------------------------------------------------------------- */
@@ -311,6 +265,7 @@ export const sql = {
                 spellcheck: 'false',
                 oninput: show_names,
             }),
+            selector: build_selector('sql', on_database),
             names: h('div', { class: 'found' }),
             outcome: h('p', { id: 'sql-outcome', role: 'status' }),
             result: h('div', null),
@@ -323,7 +278,7 @@ export const sql = {
                 h(
                     'div',
                     null,
-                    build_selector(),
+                    parts.selector.form,
                     h('div', { class: 'bar' }, h('label', null, 'Tables', parts.match)),
                     parts.names,
                 ),

@@ -1,0 +1,63 @@
+/* The choice of an SQL database, which the address of a view contains. */
+import { h } from './dom.js';
+import { fields } from './reply.js';
+import { permitted, run, tenant } from './server.js';
+
+export const DEFAULT = 'default';
+const SUGGESTIONS_MAX = 50;
+
+export const in_database = (name, command, ...words) => [
+    command,
+    ...(name === DEFAULT ? [] : ['DATABASE', name]),
+    ...words,
+];
+export const query_of = (name) => new URLSearchParams(name === DEFAULT ? {} : { database: name });
+
+/* There can be too many databases for a list, and a user may lack the permission to list them. The name is therefore
+ * typed, and the first names that begin with it are suggested. */
+async function suggest(input, suggestions) {
+    const typed = input.value;
+    const pattern = `${typed.trim().replace(/[^\w.-]/g, '\\$&')}*`;
+    const list = ['SQL.DATABASE', 'LIST', 'MATCH', pattern, 'COUNT', SUGGESTIONS_MAX];
+
+    try {
+        const [reply] = (await permitted({ list: [list] })).has('list') ? await run([list]) : [];
+        const found = Array.isArray(reply) ? reply[1].map((each) => fields(each).name) : [];
+
+        if (typed === input.value) suggestions.replaceChildren(...found.map((value) => h('option', { value })));
+    } catch (failure) {
+        if (!failure.why) throw failure;
+    }
+}
+
+/* Returns the form of a view, and a function that shows a name in it. on_choice receives the name that is entered. */
+export function build_selector(view, on_choice) {
+    const suggestions = h('datalist', { id: `${view}-databases` });
+    const input = h('input', {
+        id: `${view}-database`,
+        list: `${view}-databases`,
+        placeholder: DEFAULT,
+        autocapitalize: 'none',
+        autocomplete: 'off',
+        spellcheck: 'false',
+        onfocus: () => suggest(input, suggestions),
+        oninput: () => suggest(input, suggestions),
+        onchange: choose,
+    });
+
+    function choose(event) {
+        event.preventDefault();
+        on_choice(input.value.trim() || DEFAULT);
+    }
+    return {
+        form: h(
+            'form',
+            { class: 'bar', onsubmit: choose, hidden: tenant !== null },
+            h('label', null, 'Database', input),
+            suggestions,
+        ),
+        put(name) {
+            input.value = name === DEFAULT ? '' : name;
+        },
+    };
+}
