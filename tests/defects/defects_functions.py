@@ -41,8 +41,9 @@ defect("firing-ignores-revision", "R1103", "a firing takes the timer that has re
        case="schedules test_r1103_a_firing_does_not_outlast_its_revision")
 
 defect("firing-needs-no-timer", "R1103", "a firing takes effect after its timer was canceled or has fired",
-       (COMMANDS, "        hf_reply_error(out, HF_ERR_TIMER_STALE);\n",
-        "        $firing-needs-no-timer ? hf_reply_ok(out) : hf_reply_error(out, HF_ERR_TIMER_STALE);\n"),
+       (COMMANDS, "        advance(cx, t);\n        hf_reply_ok(out);\n",
+        "        advance(cx, t);\n        hf_reply_ok(out);\n"
+        "    } else if ($firing-needs-no-timer) {\n        hf_reply_ok(out);\n"),
        case=f"schedules test_r1103_a_firing_does_not_outlast_its_revision, {TIMERS}", jepsen=BANK)
 
 defect("timer-fires-early", "R1103", "a timer fires up to 10 ms before its time",
