@@ -11,9 +11,8 @@ const PAGE = 20;
 const SOURCE_CHARS_MAX = 256 << 10;
 const VERSION = 'SELECT version, label, deployed_ms, user FROM hf_code';
 const CURRENT = `${VERSION} ORDER BY version DESC LIMIT 1`;
-const VERSIONS = `${VERSION} WHERE version <= coalesce(CAST(nullif(?, '') AS INTEGER), 9e18)
-    ORDER BY version DESC LIMIT ${PAGE + 1}`;
-const SOURCE = 'SELECT source FROM hf_code WHERE version = CAST(? AS INTEGER)';
+const VERSIONS = `${VERSION} WHERE version <= ? ORDER BY version DESC LIMIT ${PAGE + 1}`;
+const SOURCE = 'SELECT source FROM hf_code WHERE version = ?';
 const FIGURES = ['calls', 'refusals', 'errors', 'time-us'];
 
 let parts;
@@ -178,7 +177,7 @@ async function contents(wanted) {
         in_database(database, 'SQL.STATS'),
         ask('CALL hf_functions()'),
         ask(CURRENT),
-        ask(VERSIONS, from),
+        ask(VERSIONS, from || Number.MAX_SAFE_INTEGER),
         ...(version === null ? [] : [ask(SOURCE, version)]),
     ]);
     const [of_leader] = await run([in_database(database, 'SQL.STATS', 'LEADER')]);
