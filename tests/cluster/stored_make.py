@@ -128,6 +128,11 @@ def write_keys(node):
                                 ("MULTI",), ("INCR", "number"), ("INCR", "binary"), ("EXEC",)])
         rest += [("HF.GETV", "leased"), ("HF.LEASE", "LIST"), once,
                  ("HF.FENCED", "lock", conn.call("HF.LOCK", "lock", HOUR), "GET", "once")]
+    if known >= 9:
+        for name, when in ("waiting", ("AT", FAR_SECONDS * 1000)), ("fired", ("IN", 0, "EVERY", 1000 * HOUR)):
+            conn.call("HF.TIMER", "SET", name, *when, "INCR", "fired")
+        wait_for("the timer", lambda: conn.call("GET", "fired"))
+        rest += [("GET", "fired"), ("EVAL", "return redis.call('HF.TIMER', 'GET', 'waiting')[8]", 0)]
     return keys, rest + [("AUTH", "shop", "apple-tree"), ("SCARD", "set")] * (known >= 4)
 
 
