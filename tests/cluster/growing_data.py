@@ -210,8 +210,9 @@ def fill_leases(t, shape):
 
 
 def fill_timers(t, shape):
-    t.run(("HF.TIMER", "SET", name, "IN", HOUR, "SET", "k", shape.value(0))
-          for name in (*(f"k{member}" for member in shape.members()), shape.name("k")))
+    """Their names and commands are cut to the limits."""
+    t.run(("HF.TIMER", "SET", name[-1024:], "IN", HOUR, "SET", "k", shape.value(i)[-60000:])
+          for i, name in enumerate((shape.name("k"), *(f"k{member}" for member in shape.members()))))
 
 
 def fill_sessions(t, shape):

@@ -244,18 +244,27 @@ def test_audit():
 
 def test_failover():
     with Cluster(3) as c:
-        leader, conn = c.leader(), c.followers()[0].conn()
-        conn.call("SQL.EXEC", "CREATE TABLE fired(n)")
+        leader = c.leader()
+        leader.call("SQL.EXEC", "CREATE TABLE fired(n)")
         due = int(time.time() * 1000) + 300
-        write_all(leader, (("HF.TIMER", "SET", f"{kind}{i}", "AT", due + i, *command) for i in range(1000)
+        write_all(leader, (("HF.TIMER", "SET", f"{kind}{i}", "AT", due + 2 * i, *command) for i in range(1000)
                            for kind, command in (("key", ("RPUSH", "fired", i)),
                                                  ("sql", ("SQL.EXEC", "INSERT INTO fired VALUES (?)", i)))))
-        wait_for("some firings", lambda: conn.call("LLEN", "fired") > 100, every=0.002)
-        leader.kill()
+        for n, ending in ((100, "transfer"), (300, "stop"), (500, "kill")):
+            leader = c.leader()
+            wait_for("some firings", lambda: leader.call("LLEN", "fired") > n, every=0.002)
+            if ending == "transfer":
+                leader.call("HF.TRANSFER")
+            elif ending == "stop":
+                assert leader.stop() == 0
+            else:
+                leader.kill()
+            if not leader.alive():
+                leader.start().wait_ready()
+        conn = leader.conn()
         wait_gone(conn)
         assert sorted(map(int, conn.call("LRANGE", "fired", 0, -1))) == list(range(1000))
         assert rows(conn, "SELECT count(*), count(DISTINCT n) FROM fired") == [[1000, 1000]]
-        leader.start().wait_ready()
         c.same_digest()
 
 

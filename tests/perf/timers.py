@@ -51,7 +51,9 @@ def rate(c: Any, options: argparse.Namespace) -> None:
     conn = leader.conn()
     conn.call("SQL.EXEC", "CREATE TABLE counter AS SELECT 0 AS n")
     for name, command in COMMANDS.items():
-        due_ms = now_ms() + 1000 + n / 10
+        start_ms = now_ms()
+        fill(conn, n, start_ms + DAY_MS, 1, command)  # shows how long that takes
+        due_ms = now_ms() + 4 * (now_ms() - start_ms) + 1000
         fill(conn, n, due_ms, 1, command)
         if now_ms() > due_ms:
             sys.exit("the timers were due before all of them were set: the machine is too busy")
