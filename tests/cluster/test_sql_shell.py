@@ -153,6 +153,7 @@ def check_backup(node, folder):
                 "SELECT type FROM keys; SELECT count(*) FROM \"a;b\"; SELECT * FROM notes('fox');"
                 "PRAGMA tables.integrity_check") == (0, "v\nstring\n2505\nred fox\nok\n", "")
     assert "only read-only statements" in tool("sql", path, "--quiet", "DELETE FROM log")[2]
+    assert "CALL needs a cluster" in tool("sql", path, "--quiet", "CALL f()")[2]
 
 
 def check_bench(node):

@@ -9,6 +9,7 @@
 #include "base/open.h"
 #include "dialect/dialect.h"
 #include "disk/runs.h"
+#include "pipeline/call.h"
 #include "store/settings.h"
 #include "store/verify.h"
 
@@ -408,6 +409,9 @@ int hf_show_run(struct hf_show *s, const char *sql, const struct hf_show_rows *t
         rc = sqlite3_prepare_v2(s->db, sql, -1, &st, &sql);
         if (s->is_refused || (st && !sqlite3_stmt_readonly(st))) {
             snprintf(why, why_size, "only read-only statements are allowed");
+            err = HF_E_PERM;
+        } else if (hf_is_call(hf_slice_str(start))) {
+            snprintf(why, why_size, "CALL needs a cluster; copy the database into one with holdfast database create");
             err = HF_E_PERM;
         } else if (rc != SQLITE_OK) {
             err = show_fail(s, rc, why, why_size);
