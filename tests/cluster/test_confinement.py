@@ -190,9 +190,9 @@ ARGUMENTS = {
     "sql.pages|begin": "secret", "sql.pages|read": f"secret {VERSION} 1 1", "sql.pages|end": "secret",
     "sql.pages|lock": f"secret {VERSION} 0", "sql.pages|unlock": "secret", "sql.pages|write": "secret ''",
     "sql.pages|commit": f"secret {VERSION} 1 0 '' '' {{session}} 5 5", "sql.pages|nodes": "secret",
-    "sql.pages|check": "secret INCR k",
+    "sql.pages|check": "secret INCR k", "sql.stats": "DATABASE secret", "hf.timer|list": "0",
 }
-HARMLESS = {"hf.lease|grant", "hf.read", "hf.node", "hf.wait", "sql.pages|nodes"}
+HARMLESS = {"hf.lease|grant", "hf.read", "hf.node", "hf.wait", "sql.pages|nodes", "hf.timer|list"}
 
 
 class Neighbour:
@@ -205,6 +205,9 @@ class Neighbour:
                  "HF.GROUP COMMIT secret secret 0 1", "SQL.DATABASE CREATE secret",
                  "SQL.EXEC DATABASE secret \"CREATE TABLE t AS SELECT 'secret' AS v\"",
                  "FUNCTION LOAD \"#!lua name=lib\nredis.register_function('f', function() end)\"")
+        node.call("HF.TIMER", "SET", "secret", "IN", HOUR, "DEL", "secret")
+        node.call("SQL.EXEC", "CALL hf_deploy('', 'return {secret = function() end}')")
+        node.call("SQL.EXEC", "CALL secret()")
         wait_for("the sizes", lambda: "secret" in repr(node.call("HF.SPACE")))
         self.before = self.state()
 
