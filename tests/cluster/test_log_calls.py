@@ -73,7 +73,7 @@ def check_single_calls(ann, history):
     same(found, ["ann db0 SQL \"CALL bid('x',10) v1 -> OK\"", "ann db0 HF.PRODUCE bids VALUE 10  # via hf_commands",
                  "ann db0 SQL \"CALL bid('x',5) v1 -> REFUSED too low\"", 'ann db0 SQL "CALL idle(NULL) v1 -> OK"'])
     assert broken.startswith('ann db0 SQL "CALL broken() v1 -> FUNCTION_ERROR ') and "line 9" in broken, broken
-    _, refused = history.objects("--function", "b?d")
+    _, refused = history.objects("--function", "B?d")
     assert refused["user"] == "ann" and refused["sql_database"] == "default" and refused["call"] == {
         "function": "bid", "arguments": "'x',5", "version": 1, "outcome": "REFUSED", "message": "too low"}, refused
     same(history.calls("bid", "--no-replay"),

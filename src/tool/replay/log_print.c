@@ -133,7 +133,7 @@ static bool selects_function(const struct log_printer *p, const struct hf_render
     uint32_t at = find_call(c);
 
     return p->filter.functions.len == 0 ||
-           (at != 0 && log_matches(&p->filter.functions, log_call_of(&p->outcome, c, c->words.at[at]).function));
+           (at != 0 && matches_any(&p->filter.functions, log_call_of(&p->outcome, c, c->words.at[at]).function, true));
 }
 
 static bool selects(struct log_printer *p, const struct hf_rendered *c)
