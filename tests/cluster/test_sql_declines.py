@@ -4,7 +4,7 @@ Run: HOLDFASTD=build/holdfastd tests/cluster/test_sql_declines.py [part of a tes
 import collections
 
 from harness import run_tests, shared
-from replies import answer, rows, txn_branch
+from replies import answer, outcomes, rows, txn_branch
 
 WRITES, IN_FLIGHT = 2000, 200
 Work = collections.namedtuple("Work", "entries reruns")
@@ -56,5 +56,17 @@ def test_undone_atomic_transactions():
                                        *txn_branch([("INCR", key), ("SQL.EXEC", "INSERT INTO t VALUES (?)", key)])))
 
 
+def test_later_writes_are_not_built_on_the_rows_of_an_undone_statement():
+    with shared(3) as c:
+        conn = c.leader().conn()
+        conn.call("SQL.EXEC", "CREATE TABLE t(n UNIQUE)")
+        partial = "HF.TXN", "ATOMIC", "THEN", *txn_branch([("SQL.EXEC", "INSERT OR FAIL INTO t VALUES (1), (1)")])
+        first, second = outcomes(conn, partial, ("SQL.EXEC", "INSERT INTO t VALUES (1)"))
+        assert first.startswith("EXECABORT") and not isinstance(second, str), (first, second)
+        assert rows(conn, "SELECT n FROM t") == [[1]]
+        conn.call("SQL.EXEC", "DROP TABLE t")
+
+
 if __name__ == "__main__":
-    run_tests([test_failed_rows_of_hf_commands, test_undone_atomic_transactions])
+    run_tests([test_failed_rows_of_hf_commands, test_undone_atomic_transactions,
+               test_later_writes_are_not_built_on_the_rows_of_an_undone_statement])

@@ -40,6 +40,8 @@ struct nested {
     struct hf_engine_caller caller;
     struct instruction *program;
     uint32_t n, cap;
+    uint32_t n_statements;
+    uint32_t end;        /* after the last statement */
     uint32_t next;       /* the next instruction that `rewrite` looks at */
     uint64_t reply_room; /* what remains of NESTED_REPLY_BYTES_MAX */
     uint64_t change_bytes, page_bytes;
@@ -178,7 +180,8 @@ static uint64_t compile(struct nested *x, uint16_t op, struct hf_slice payload)
         struct instruction statement = {.kind = STATEMENT, .is_atomic = x->is_atomic, .pipeline = hf_read_slice(&in)};
 
         statement.demand = hf_sql_read_demand(&in);
-        add(x, statement);
+        x->end = add(x, statement) + 1;
+        x->n_statements++;
     }
     if (!read_shape(op, &in, &shape))
         return 1;
@@ -412,16 +415,20 @@ struct fallback {
     uint32_t at;
 };
 
-/* Runs all paths from this instruction on. The main one has true conditions, is the last, and stays in the overlay. */
+/* Runs all paths from this instruction on. The main one has true conditions, is the last, and stays in the overlay.
+ *
+ * A mark adds a layer to the overlay, and a rewind empties SQLite's cache, so a single statement needs neither. If it
+ * fails and yet changes pages, as with OR FAIL, apply undoes it, and the writer treats that like any decline. */
 static int run_paths(struct nested *x, uint32_t at, struct path *path, bool is_main)
 {
     struct fallback undone = {0};
+    bool may_undo = x->n_statements > 1;
     int err = 0;
 
     while (at < x->n && err == 0) {
         struct instruction *instruction = &x->program[at++];
 
-        if (instruction->kind == ATOMIC && is_main)
+        if (instruction->kind == ATOMIC && is_main && may_undo)
             undone = (struct fallback){hf_engine_mark(x->engine), *path, instruction->target};
         if (instruction->kind == JUMP) {
             at = instruction->target;
@@ -429,7 +436,7 @@ static int run_paths(struct nested *x, uint32_t at, struct path *path, bool is_m
             if (has_result(instruction, path->sum)) /* another path has continued from here */
                 break;
             err = run_statement(x, instruction, path, is_main);
-            if (err != 0 || !instruction->is_atomic ||
+            if (err != 0 || !instruction->is_atomic || !may_undo ||
                 hf_reply_first_tag(hf_buf_slice(&x->reply.buf)) != HF_REPLY_ERROR)
                 continue;
             if (!is_main) /* the path that skips the list has run */
@@ -439,7 +446,7 @@ static int run_paths(struct nested *x, uint32_t at, struct path *path, bool is_m
             x->is_barrier |= x->has_atomic_branch;
             *path = undone.path;
             at = undone.at;
-        } else if (instruction->target < x->n) {
+        } else if (instruction->target < x->end) {
             uint64_t mark = hf_engine_mark(x->engine);
             struct path other = *path;
 
