@@ -105,7 +105,7 @@ export function an_idle_console_keeps_its_database_in_a_tenant() {
         let n_pings = 0;
 
         await enter(page, 'SELECT 3', 'OK');
-        page.on('response', (response) => (n_pings += Number(/"PING"/.test(response.request().postData()))));
+        page.on('response', (response) => (n_pings += Number(/"commands":\[\]/.test(response.request().postData()))));
         await page.evaluate(() => {
             const { now } = Date;
 

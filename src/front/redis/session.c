@@ -168,6 +168,11 @@ void hf_net_session_kill(struct hf_net_session *s)
     hf_net_conn_mark(s->conn);
 }
 
+void hf_net_session_touch(struct hf_net_session *s)
+{
+    s->conn->active_ms = s->stream.env->boot_ms(s->stream.env);
+}
+
 void hf_net_session_set_urgent(struct hf_net_session *s, bool is_urgent)
 {
     s->conn->is_urgent = is_urgent;

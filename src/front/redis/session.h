@@ -50,6 +50,8 @@ void hf_net_session_close(struct hf_net_session *s);
 /* The same, but as for a broken connection: commands that have not started are dropped. */
 void hf_net_session_kill(struct hf_net_session *s);
 
+/* Restarts the idle time of the connection, as a command would. */
+void hf_net_session_touch(struct hf_net_session *s);
 /* While this is set, commands count in the rate limits of the user, but do not wait for them. */
 void hf_net_session_set_urgent(struct hf_net_session *s, bool is_urgent);
 /* As HF.CONSISTENCY and HF.TOKEN, but without a command. */

@@ -200,11 +200,28 @@ static void on_reply(void *data, struct hf_buf flat, enum hf_outcome outcome)
 
 /* ---- the connection ------------------------------------------------------------------------------ */
 
+static bool is_in_tenant_of(const struct hf_client *client, const struct hf_ui_run *run)
+{
+    struct hf_slice wanted = tenant_of(run);
+
+    return client->tenant != NULL ? hf_slice_eq(hf_tenants_name(client->tenant), wanted) : wanted.ptr == NULL;
+}
+
+void hf_ui_session_put_state(const struct hf_ui_session *s, const struct hf_ui_run *run, struct hf_buf *out)
+{
+    const struct hf_client *client = s->conn != NULL ? hf_net_session_client(s->conn) : NULL;
+
+    if (client == NULL)
+        hf_buf_printf(out, "null");
+    else /* a change of the tenant selects database 0 */
+        hf_buf_printf(out, "{\"database\":%d,\"is_in_multi\":%s}", is_in_tenant_of(client, run) ? client->database : 0,
+                      client->is_in_multi ? "true" : "false");
+}
+
 static bool may_send(const struct hf_ui_session *s, const struct hf_ui_command *c)
 {
     const struct hf_client *client = hf_net_session_client(s->conn);
-    struct hf_slice wanted = tenant_of(c->run);
-    bool is_there = client->tenant != NULL ? hf_slice_eq(hf_tenants_name(client->tenant), wanted) : wanted.ptr == NULL;
+    bool is_there = is_in_tenant_of(client, c->run);
 
     if (c->is_use)
         return !is_there && !client->is_in_multi;
@@ -250,6 +267,7 @@ void hf_ui_session_run(struct hf_ui_session *s, struct hf_ui_run *run)
 void hf_ui_session_check(struct hf_ui_session *s, struct hf_ui_run *run)
 {
     HF_ASSERT(s->conn != NULL);
+    hf_net_session_touch(s->conn);
     for (struct hf_ui_command *c = run->first; c != NULL; c = c->next) {
         bool may = hf_net_session_may_try(s->conn, tenant_of(run), &(struct hf_args){c->words, c->n_words});
 

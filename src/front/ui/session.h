@@ -39,6 +39,8 @@ void hf_ui_session_close(struct hf_ui_session *s);
 void hf_ui_session_run(struct hf_ui_session *s, struct hf_ui_run *run);
 /* The same, but each reply only reports whether the user has the permissions for the command. */
 void hf_ui_session_check(struct hf_ui_session *s, struct hf_ui_run *run);
+/* Appends as JSON the state in which the next command for the tenant of this run would find the connection (ui.h). */
+void hf_ui_session_put_state(const struct hf_ui_session *s, const struct hf_ui_run *run, struct hf_buf *out);
 
 /* Any thread may use these three on a run that has not been given to a session. */
 struct hf_ui_run *hf_ui_run_new(struct hf_admin_request *request,

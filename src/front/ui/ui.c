@@ -352,7 +352,9 @@ static void on_ran(struct hf_ui_session *s, struct hf_ui_run *run)
         answer_error(run->request, 401, "log in: a password is now required");
         return;
     }
-    hf_buf_printf(&run->replies, "]}");
+    hf_buf_printf(&run->replies, "],\"state\":");
+    hf_ui_session_put_state(s, run, &run->replies);
+    hf_buf_put_u8(&run->replies, '}');
     a.body = run->replies;
     run->replies = (struct hf_buf){0};
     hf_ui_unread_answer(&l->ui->unread, l->ui->clients, run->request, &a);

@@ -8,6 +8,8 @@
  *   POST /ui/secret      likewise: {"replies":[true]} if the command has a secret word (command/secret.h)
  *   POST /ui/logout
  *
+ * Beside "replies", "state":{"database":0,"is_in_multi":false} describes the connection; it is null if that has ended.
+ *
  * The commands run in the root, or with "tenant":"NAME" in that tenant. If the user cannot enter it, each command
  * returns the error of HF.TENANT USE.
  *

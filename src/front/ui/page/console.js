@@ -1,8 +1,9 @@
-/* A console like redis-cli, on a connection of its own: SELECT, MULTI and the like last. */
+/* A console like redis-cli, on a connection of its own: SELECT, MULTI and the like last. The prompt shows
+ * only what the node reports, and an input runs only in the state that the prompt has shown. */
 import { completions, docs_of, load_docs } from './docs.js';
 import { h, show } from './dom.js';
 import { error_of } from './reply.js';
-import { keep, kept, may_have_secret, run, tenant, who } from './server.js';
+import { Failure, keep, kept, look_at_console, may_have_secret, run_in_console, tenant, who } from './server.js';
 import { bytes_of, duration, shown, size } from './text.js';
 import { split, written } from './words.js';
 
@@ -17,8 +18,10 @@ const WRITTEN_OUT = /^\s*(info|lolwut|(client|cluster)\s+(list|info|nodes))\b/i;
 const lines = (kept('console') ?? []).map((text) => ({ text, is_checked: true }));
 let at = lines.length; /* the line of the history that is shown; its length: a new one */
 let draft = '';
-let database = 0,
-    is_in_transaction = false;
+let state = null; /* {database, is_in_multi}, or null if it is not known */
+let token = null; /* of the connection that the user expects: it changes only after its loss has been reported */
+let n_failures = 0,
+    n_waiting = 0;
 let matches = [],
     match = 0,
     completed = null; /* of Tab: names, the one that is shown, and the line with it */
@@ -52,7 +55,7 @@ async function remember(text, commands) {
 function show_prompt() {
     const user = `${who() ?? ''}${tenant === null ? '' : `@${tenant}`}`;
 
-    parts.prompt.textContent = `${user} db${database}${is_in_transaction ? ' (in a transaction)' : ''}>`;
+    parts.prompt.textContent = `${user} db${state?.database ?? '?'}${state?.is_in_multi ? ' (in a transaction)' : ''}>`;
 }
 
 function show_hint() {
@@ -77,16 +80,6 @@ function put(text) {
     show_hint();
 }
 
-/* What a command changes in the connection, as far as the prompt tells of it. */
-function follow(args, reply) {
-    const name = String(args[0]).toUpperCase();
-
-    if (error_of(reply)) return;
-    if (name === 'SELECT') database = Number(args[1]);
-    if (name === 'RESET') database = 0;
-    if (['MULTI', 'EXEC', 'DISCARD', 'RESET'].includes(name)) is_in_transaction = name === 'MULTI';
-}
-
 function answer_of(line, reply) {
     const text =
         WRITTEN_OUT.test(line) && typeof reply === 'string'
@@ -98,10 +91,9 @@ function answer_of(line, reply) {
         : `${text.slice(0, CHARS_MAX)}\n… ${size(bytes_of(text).length)} in all`;
 }
 
-async function run_line(line) {
+/* Adds a line to the log, and returns the element for its answer. */
+function log_line(line) {
     const answer = h('pre', { class: 'answer' }, '…');
-    const args = split(line);
-    const began = performance.now();
 
     parts.log.append(
         h(
@@ -115,34 +107,116 @@ async function run_line(line) {
     );
     while (parts.log.childElementCount > 2 * ANSWERS_MAX) parts.log.firstElementChild.remove();
     answer.scrollIntoView({ block: 'nearest' });
-    if (args === null) {
-        answer.textContent = 'A quote does not end, or something follows it without a blank. Nothing was sent.';
-        answer.classList.add('bad');
-        return;
-    }
-    try {
-        const [reply] = await run([args], { connection: 'console', patience_ms: 0 });
-        const took = performance.now() - began;
+    return answer;
+}
 
-        follow(args, reply);
-        answer.replaceChildren(answer_of(line, reply));
-        answer.classList.toggle('bad', Boolean(error_of(reply)));
-        if (took > 1000) answer.append(h('span', { class: 'note' }, ` (${duration(took)})`));
-    } catch (failure) {
-        if (!failure.why) throw failure;
-        answer.classList.add('bad');
-        answer.textContent =
-            failure.why === 'away'
-                ? 'The connection to the node was lost. The command may have been executed: check before you repeat it.'
-                : `${failure.message} The command was not executed.`;
-    }
+function put_answer(answer, is_bad, ...children) {
+    show(answer, children);
+    answer.classList.toggle('bad', is_bad);
     show_prompt();
     answer.scrollIntoView({ block: 'nearest' });
 }
 
-/* Lines run one after the other, also when the next one is entered before the answer to the last. */
+async function read_state() {
+    state = null;
+    try {
+        const found = await look_at_console();
+
+        state = found.state;
+        token ??= found.token;
+    } catch (failure) {
+        if (!failure.why) throw failure;
+    }
+    show_prompt();
+}
+
+/* A duplicate of this tab has the same connection. */
+async function confirm_state() {
+    const found = await look_at_console(token);
+
+    token = found.token;
+    if (state && JSON.stringify(state) !== JSON.stringify(found.state))
+        throw new Failure('refused', 'Another tab has changed the database or the transaction of this connection.');
+    state = found.state;
+}
+
+/* EXEC has also failed if a watched key has changed, or if one of its commands has failed. */
+const has_failed = (line, reply) =>
+    Boolean(error_of(reply)) || (/^exec$/i.test(split(line)[0]) && (reply === null || reply.some?.(error_of) === true));
+
+/* Returns whether the command has succeeded. */
+async function run_line(line, is_first) {
+    const answer = log_line(line);
+    const began = performance.now();
+    let is_sent = false;
+
+    try {
+        if (is_first) await confirm_state();
+        is_sent = true;
+        const result = await run_in_console(split(line), token);
+        const [reply] = result.replies;
+        const took = performance.now() - began;
+        const time = took > 1000 && h('span', { class: 'note' }, ` (${duration(took)})`);
+
+        state = result.state;
+        put_answer(answer, has_failed(line, reply), answer_of(line, reply), time);
+        return !has_failed(line, reply);
+    } catch (failure) {
+        if (!failure.why) throw failure;
+        const text =
+            failure.why === 'away' && is_sent
+                ? 'The connection to the node was lost. The command may have been executed: check before you repeat it.'
+                : `${failure.message} The command was not executed.`;
+
+        if (failure.why === 'login') token = null;
+        if (failure.why === 'away') state = null;
+        else await read_state();
+        put_answer(answer, true, text);
+        return false;
+    }
+}
+
+function log_skipped(commands) {
+    if (commands.length > 0) put_answer(log_line(commands.join('\n')), true, 'Not executed because of the failure above.');
+}
+
+/* An input stops at its first failure. If it has begun a transaction that is still open, that is discarded, so that a
+ * later EXEC cannot commit a part of it. */
+async function run_input(commands) {
+    const malformed = commands.find((line) => split(line) === null);
+    let has_begun = false;
+
+    if (malformed) {
+        const text = 'A quote does not end, or something follows it without a blank. Nothing was sent.';
+
+        n_failures++;
+        put_answer(log_line(malformed), true, text);
+        return;
+    }
+    for (const [i, line] of commands.entries()) {
+        if (!(await run_line(line, i === 0))) {
+            log_skipped(commands.slice(i + 1));
+            if (has_begun && state?.is_in_multi) await run_line('DISCARD', false);
+            n_failures++;
+            return;
+        }
+        has_begun ||= /^multi$/i.test(split(line)[0]);
+    }
+}
+
+function in_turn(work) {
+    n_waiting++;
+    running = running
+        .then(work)
+        .catch(reportError)
+        .finally(() => n_waiting--);
+    return running;
+}
+
+/* Inputs run in order. A failure also stops those that were entered before it was shown. */
 function enter() {
     const text = parts.input.value;
+    const n_seen = n_failures;
 
     if (!text.trim()) return;
     const commands = text
@@ -152,7 +226,7 @@ function enter() {
 
     remember(text.trim(), commands);
     put('');
-    for (const line of commands) running = running.then(() => run_line(line));
+    in_turn(() => (n_seen === n_failures ? run_input(commands) : log_skipped(commands)));
 }
 
 function complete(step) {
@@ -222,12 +296,6 @@ export const console_view = {
             ),
             parts.hint,
         );
-        /* A new login is a new connection. */
-        addEventListener('holdfast-login', () => {
-            database = 0;
-            is_in_transaction = false;
-            show_prompt();
-        });
         show_prompt();
         show_hint();
     },
@@ -242,7 +310,7 @@ export const console_view = {
     },
 
     async refresh() {
-        show_prompt();
+        if (n_waiting === 0) await in_turn(read_state);
         await load_docs();
         show_hint();
     },

@@ -142,28 +142,37 @@ const request_of = (commands) => (tenant === null ? { commands } : { commands, t
 const used_ms = { console: Date.now(), sql: Date.now() };
 let confirmed_ms = 0;
 
-/* Keeps the connections of the console and the query box open while other views are in use. */
+/* Keeps the connections of the console and the query box open while other views are in use. It sends no command,
+ * which an open transaction would queue. */
 function keep_connections() {
     for (const [connection, ms] of Object.entries(used_ms)) {
         if (Date.now() - ms <= IDLE_MS) continue;
         used_ms[connection] = Date.now();
-        post('run', request_of([['PING']]), login.tokens[connection]).catch(() => {}); /* then it ends */
+        post('check', request_of([]), login.tokens[connection]).catch(() => {}); /* then it ends */
     }
 }
 
-/* Runs commands, each an array of texts and numbers, in order; src/front/ui/reply.h describes the replies. connection:
- * "page", "console" or "sql". patience_ms 0: as long as it takes. */
-export async function run(commands, { connection = 'page', patience_ms = PATIENCE_MS, path = 'run' } = {}) {
+const CLOSED = 'The connection was closed, which ended its transaction and its choice of a database.';
+
+let renewal = null;
+
+/* Returns {replies, state, token}. With `only_token`, the commands run on that connection or not at all. */
+async function exchange(commands, { connection = 'page', patience_ms = PATIENCE_MS, path = 'run', only_token }) {
     const told = request_of(commands.map((c) => c.map((arg) => (typeof arg === 'number' ? String(arg) : arg))));
-    const ask_node = () => post(path, told, login.tokens[connection], patience_ms);
-    let { status: code, body } = login ? await ask_node() : { status: 401 };
+    let token;
+
+    function ask_node() {
+        if (!login) return { status: 401 };
+        token = login.tokens[connection];
+        if (only_token && only_token !== token) throw new Failure('login', CLOSED);
+        return post(path, told, token, patience_ms);
+    }
+    let { status: code, body } = await ask_node();
 
     if (code === 401 && login?.is_open) {
-        /* the node has started anew */
-        await log_in();
-        if (connection === 'console')
-            throw new Failure('login', 'The connection was closed. The new one uses database 0.');
-        if (login) ({ status: code, body } = await ask_node());
+        /* The node has restarted, or has ended an unused connection. Concurrent requests share one new login. */
+        if (token === login.tokens[connection]) await (renewal ??= log_in().finally(() => (renewal = null)));
+        ({ status: code, body } = await ask_node());
     }
     if (code === 401) {
         log_out();
@@ -175,16 +184,24 @@ export async function run(commands, { connection = 'page', patience_ms = PATIENC
     if (connection !== 'page') used_ms[connection] = Date.now();
     else confirmed_ms = Date.now();
     keep_connections();
-    return body.replies;
+    return { ...body, token };
 }
+
+/* Runs commands, each an array of texts and numbers, in order; src/front/ui/reply.h describes the replies. Options:
+ * connection, "page" or "sql"; patience_ms, where 0 means no limit. */
+export const run = async (commands, options = {}) => (await exchange(commands, options)).replies;
+
+/* These two return what exchange() does, for the connection of the console. The first one runs nothing. */
+export const look_at_console = (only_token) => exchange([], { connection: 'console', path: 'check', only_token });
+export const run_in_console = (command, only_token) =>
+    exchange([command], { connection: 'console', patience_ms: 0, only_token });
 
 /* Ends a user's login that the node no longer knows, unless a request since that time has shown that it is valid. */
 export async function confirm_login(since_ms) {
     if (has_password() && confirmed_ms < since_ms) await run([], { path: 'check' });
 }
 
-/* Returns whether one of the commands has a secret word, or the node does not tell. Unlike run(), it never renews the
- * login, which would hide the loss of its connection from the console. */
+/* Returns whether one of the commands has a secret word, or the node does not tell. */
 export async function may_have_secret(commands) {
     const answer = await post('secret', { commands }, login?.tokens.page).catch(() => null);
 
