@@ -7,6 +7,7 @@
 
 const SVG = 'http://www.w3.org/2000/svg';
 const SVG_NAMES = new Set(['svg', 'g', 'path', 'line', 'rect', 'text', 'circle']);
+const REVEAL_BELOW = 0.7; /* of the height of the screen */
 
 /* children: nodes, text, numbers and arrays of these; null, undefined and booleans are left out. */
 function* nodes(children) {
@@ -94,6 +95,19 @@ export function show(parent, ...children) {
     replace_children(parent, [...nodes(children)]);
     if (focused !== document.activeElement && focused?.isConnected) focused.focus({ preventScroll: true });
 }
+
+/* Scrolls to the result of a click, unless it begins in the upper part of the screen. */
+export function reveal(element) {
+    const { top } = element.getBoundingClientRect();
+
+    if (top < 0 || top > innerHeight * REVEAL_BELOW) element.scrollIntoView();
+}
+
+/* The listener of a button that writes: the second click of a double click does nothing. */
+export const single_click = (act) => (event) => {
+    event.preventDefault();
+    if (event.detail <= 1) act();
+};
 
 /* A table that becomes a list of cards where it does not fit. Its roles are written out, because elements lose them
  * when they are laid out in another way. columns: {title, class, cell(row)}; the first one names the row. */

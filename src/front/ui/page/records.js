@@ -1,32 +1,47 @@
-/* The records of one partition, a page at a time. The address has the partition, and as `from` an offset or a time;
- * without it, the latest records are shown. */
+/* The records of one partition, a page at a time. The address has the partition, and as `from` an offset or a time,
+ * or as `before` an offset; without these, the latest records are shown. */
 import { h, show, table } from './dom.js';
 import { refusals } from './refusal.js';
 import { cut_of, error_of, number, text_in } from './reply.js';
 import { read } from './server.js';
-import { count, moment, shown, size } from './text.js';
+import { bytes_of, count, moment, shown, size } from './text.js';
 
 const PAGE = 25;
 const VALUE_CHARS = 2000;
+/* Requests for one page. Aborted transactions and compaction leave long ranges without records. */
+const FETCHES_MAX = 200;
 
 let parts;
 let address = null; /* that the form shows */
-let page = null; /* {id, reply}: a page is fetched again only if its range has changed */
+let page = null; /* {id, found}: a page is fetched again only if its partition has changed */
+const expanded = new Set(); /* the offsets of the records that are shown in full */
 
 export const address_of_topic = (topic, more = {}) => `#/topics?${new URLSearchParams({ topic, ...more })}`;
 
-function part(reply, absent) {
+function part(reply, offset, absent) {
     const cut = cut_of(reply);
 
     if (reply === null) return h('span', { class: 'note' }, absent);
-    return [shown(text_in(reply), { chars: VALUE_CHARS }), cut && h('span', { class: 'note' }, `… ${size(cut.bytes)}`)];
+    const is_short = expanded.has(offset) || bytes_of(text_in(reply)).length <= VALUE_CHARS;
+
+    function expand() {
+        expanded.add(offset);
+        dispatchEvent(new Event('holdfast-refresh'));
+    }
+    return [
+        shown(text_in(reply), { chars: is_short ? Infinity : VALUE_CHARS }),
+        cut && h('span', { class: 'note' }, `… ${size(cut.bytes)}`),
+        !is_short && [' ', h('button', { type: 'button', onclick: expand }, 'Show all')],
+    ];
 }
 
-function headers(list) {
+function headers(list, offset) {
     const found = [];
 
     for (let i = 0; i + 1 < list.length; i += 2)
-        found.push(h('div', null, h('dt', null, part(list[i])), h('dd', null, part(list[i + 1], 'null'))));
+        found.push(
+            h('div', null, h('dt', null, part(list[i], offset)), h('dd', null, part(list[i + 1], offset, 'null'))),
+        );
     return found.length > 0 && h('dl', null, found);
 }
 
@@ -37,8 +52,12 @@ const is_time = (ms) => new Date(ms).getTime() >= 0;
 const COLUMNS = [
     { title: 'Offset', class: 'number', cell: (r) => count(number(r[0])) },
     { title: 'Time', class: 'when', cell: (r) => (is_time(number(r[1])) ? moment(number(r[1])) : '–') },
-    { title: 'Key', cell: (r) => part(r[2], 'none') },
-    { title: 'Value', class: 'wide', cell: (r) => [part(r[3], 'tombstone'), headers(r[4])] },
+    { title: 'Key', cell: (r) => part(r[2], number(r[0]), 'none') },
+    {
+        title: 'Value',
+        class: 'wide',
+        cell: (r) => [part(r[3], number(r[0]), 'tombstone'), headers(r[4], number(r[0]))],
+    },
 ];
 
 function go(event) {
@@ -66,20 +85,14 @@ function build(element) {
     );
 }
 
-/* The start of the page that ends at this offset. The gaps that restores have left do not count. */
-function page_before(end, gaps) {
-    let start = end - PAGE;
-
-    for (const [from, until] of gaps.map((gap) => gap.map(number)).reverse())
-        if (from < end && start < until) start -= Math.min(until, end) - from;
-    return start;
-}
-
-/* Returns the offset that `from` means, or an error reply. A date without a time begins at local midnight. */
+/* Returns the offset that `from` means, or an error reply. It accepts the forms of the table. A date without a time
+ * begins at local midnight, and a time without a date is one of today. */
 async function find_start(topic, partition, from) {
-    if (/^-?\d+$/.test(from)) return Number(from);
-    const time = from.length > 10 ? from.replace(' ', 'T') : `${from}T00:00`;
-    const ms = /^\d{4}-\d\d-\d\dT/.test(time) ? Date.parse(time) : NaN;
+    if (/^-?\d+(,\d{3})*$/.test(from)) return Number(from.replaceAll(',', ''));
+    const [, day, time] = /^(\d{4}-\d\d-\d\d)?[ T]?(\d\d:\d\d.*)?$/.exec(from) ?? [];
+    const now = new Date();
+    const today = new Date(now.getTime() - now.getTimezoneOffset() * 60e3).toISOString().slice(0, 10);
+    const ms = day || time ? Date.parse(`${day ?? today}T${time ?? '00:00'}`) : NaN;
 
     if (Number.isNaN(ms)) return { error: 'Enter an offset, or a time such as 2026-03-01 14:30.' };
     const [offsets] = await read(0, [['HF.TOPIC', 'SEEK', topic, Math.max(0, ms)]]);
@@ -87,29 +100,66 @@ async function find_start(topic, partition, from) {
     return error_of(offsets) ? offsets : number(offsets[partition]);
 }
 
-/* Large records can exceed the size of a reply; fewer of them are then requested. */
-async function fetch_page(topic, partition, start) {
-    let reply;
+/* These two return {start, end, records}: all records of that range. source: {topic, partition, n_fetches}. */
+async function read_forward(source, start, limit) {
+    const records = [];
+    let end = start,
+        n = PAGE;
 
-    for (const n of [PAGE, 4]) {
-        [reply] = await read(0, [['HF.FETCH', topic, partition, start, 'COUNT', n]]);
-        if (!error_of(reply)) break;
+    while (records.length < PAGE && end < limit && source.n_fetches++ < FETCHES_MAX) {
+        const wanted = Math.min(n, PAGE - records.length);
+        const [reply] = await read(0, [['HF.FETCH', source.topic, source.partition, end, 'COUNT', wanted]]);
+
+        if (error_of(reply)) {
+            if (n < PAGE) return reply;
+            n = 4; /* large records can exceed the size of a reply */
+            continue;
+        }
+        const [, next, found] = reply[0];
+
+        if (number(next) <= end) break; /* the tier is slow */
+        records.push(...found.filter((record) => number(record[0]) < limit));
+        end = Math.min(number(next), limit);
     }
-    return reply;
+    return { start, end, records };
 }
 
-async function contents(topic, { partition, first, stable, gaps = [] }, from) {
-    const wanted = from ? await find_start(topic, partition, from) : page_before(stable, gaps);
+/* Records can only be read forward, so this searches ranges that double while they have too few. */
+async function read_backward(source, first, end) {
+    let records = [],
+        start = end,
+        span = PAGE;
+
+    while (records.length < PAGE && start > first) {
+        const found = await read_forward(source, Math.max(first, start - span), start);
+
+        if (error_of(found)) return found;
+        if (found.end === start) {
+            records = [...found.records, ...records];
+            start = found.start;
+            span *= 2;
+        } else if (found.records.length === PAGE) {
+            span = Math.ceil((start - found.start) / 4);
+        } else {
+            break;
+        }
+    }
+    return { start: records.length > PAGE ? number(records.at(-PAGE)[0]) : start, end, records: records.slice(-PAGE) };
+}
+
+async function contents(query, topic_id, { partition, first, stable, bytes }) {
+    const [topic, from, before] = ['topic', 'from', 'before'].map((name) => query.get(name));
+    const wanted = from || before ? await find_start(topic, partition, from || before) : stable;
 
     if (error_of(wanted)) return refusals([wanted]);
-    const start = Math.max(first, Math.min(wanted, stable));
-    const earlier = Math.max(first, page_before(start, gaps));
-    const is_full = start <= page_before(stable, gaps);
-    const id = JSON.stringify([topic, partition, start, is_full || stable, gaps]);
+    const at = Math.max(first, Math.min(wanted, stable));
+    const id = JSON.stringify([String(query), topic_id, at, first, stable, bytes]);
+    const source = { topic, partition, n_fetches: 0 };
 
-    if (page?.id !== id || error_of(page.reply)) page = { id, reply: await fetch_page(topic, partition, start) };
-    if (error_of(page.reply)) return refusals([page.reply]);
-    const [, next, records] = page.reply[0];
+    if (page?.id !== id || !(page.found.records?.length > 0))
+        page = { id, found: await (from ? read_forward(source, at, stable) : read_backward(source, first, at)) };
+    if (error_of(page.found)) return refusals([page.found]);
+    const { start, end, records } = page.found;
     const link = (text, more) => [h('a', { href: address_of_topic(topic, { partition, ...more }) }, text), ' '];
 
     return [
@@ -123,15 +173,15 @@ async function contents(topic, { partition, first, stable, gaps = [] }, from) {
         h(
             'p',
             { class: 'changes' },
-            start > first && [link('First', { from: first }), link('Earlier', { from: earlier })],
-            number(next) < stable && link('Later', { from: number(next) }),
-            from !== '' && link('Latest'),
+            start > first && [link('First', { from: first }), link('Earlier', { before: start })],
+            end < stable && link('Later', { from: end }),
+            Boolean(from || before) && link('Latest'),
         ),
     ];
 }
 
-/* partitions: those of HF.TOPIC OFFSETS. */
-export async function show_records(element, query, partitions) {
+/* id: that of the topic. partitions: those of HF.TOPIC OFFSETS. */
+export async function show_records(element, query, id, partitions) {
     const partition = partitions[number(query.get('partition') ?? 0)];
     const from = query.get('from') ?? '';
 
@@ -140,13 +190,14 @@ export async function show_records(element, query, partitions) {
     if (address !== query) {
         address = query;
         page = null;
+        expanded.clear();
         parts.partition.value = query.get('partition') ?? 0;
         parts.from.value = from;
     }
     show(
         parts.list,
         partition
-            ? await contents(query.get('topic'), partition, from)
+            ? await contents(query, id, partition)
             : refusals([{ error: 'The topic has no such partition.' }]),
     );
 }

@@ -1,6 +1,7 @@
 /* Topics and consumer groups: the lists of both, one topic with its records, or one group with its lag. The address
  * selects which. */
-import { h, show, table } from './dom.js';
+import { h, reveal, show, table } from './dom.js';
+import { read_groups } from './lag.js';
 import { links_to_console, put_text, take_text } from './link.js';
 import { address_of_topic, show_records } from './records.js';
 import { refusals } from './refusal.js';
@@ -18,11 +19,14 @@ const PAUSE_FACTOR = 20,
 
 let parts;
 let query = new URLSearchParams();
+let revealed = null; /* the query whose records have been scrolled to */
 
 const list_of = (reply) => (Array.isArray(reply) ? reply : []);
 const name_of = (name) => shown(name, { chars: 120, is_name: true });
 const link_to_topic = (name, more) => h('a', { class: 'key', href: address_of_topic(name, more) }, name_of(name));
 const counted = (title, field) => ({ title, class: 'number', cell: (row) => count(number(row[field])) });
+const lag_text = (lag) => (Number.isNaN(lag) ? 'unknown' : count(lag));
+const LAG = { title: 'Lag', class: 'number', cell: (row) => lag_text(row.lag) };
 const BYTES = { title: 'Size', class: 'number', cell: (row) => size(number(row.bytes)) };
 
 function link_to_group(name) {
@@ -77,7 +81,7 @@ const GROUPS = [
     { title: 'Group', cell: (g) => link_to_group(g.name) },
     { title: 'State', cell: (g) => g.state },
     counted('Members', 'members'),
-    counted('Lag', 'lag'),
+    LAG,
 ];
 
 async function lists() {
@@ -99,6 +103,7 @@ async function lists() {
         names.map((name) => ['HF.TOPIC', 'DESCRIBE', name]),
     );
     const rows = names.map((name, i) => ({ ...fields(details[i]), name }));
+    const lags = await read_groups(groups.map((g) => g.name));
     const none = (reply, text) => (error_of(reply) ? 'Not known.' : match ? 'None matches.' : text);
 
     return {
@@ -108,7 +113,7 @@ async function lists() {
                 table(
                     'Consumer groups',
                     GROUPS,
-                    groups,
+                    groups.map((g, i) => ({ ...g, lag: lags[i].lag })),
                     (g) => JSON.stringify(g.name),
                     none(all_groups, 'There are no groups.'),
                 ),
@@ -174,6 +179,7 @@ async function one_topic(name) {
                 ['Delete', `HF.TOPIC DELETE ${word(name)}`],
             ]),
         ],
+        id: topic.id,
         partitions,
     };
 }
@@ -194,25 +200,24 @@ const MEMBERS = [
     },
 ];
 const OFFSETS = [
-    { title: 'Topic', cell: (o) => link_to_topic(o.topic, { partition: o.partition, from: number(o.offset) }) },
+    {
+        title: 'Topic',
+        cell: (o) => link_to_topic(o.topic, { partition: o.partition ?? 0, from: number(o.offset ?? 0) }),
+    },
     counted('Partition', 'partition'),
     counted('Offset', 'offset'),
     counted('End offset', 'end'),
-    counted('Lag', 'lag'),
-    { title: 'Committed', class: 'when', cell: (o) => moment(number(o.time)) },
+    LAG,
+    { title: 'Committed', class: 'when', cell: (o) => ('time' in o ? moment(number(o.time)) : '–') },
 ];
 
 async function one_group(name) {
-    const replies = await read(0, [
-        ['HF.GROUP', 'DESCRIBE', name],
-        ['HF.GROUP', 'OFFSETS', name],
-    ]);
+    const [{ replies, group, partitions, lag }] = await read_groups([name]);
 
     if (replies.some(error_of)) return { top: [heading('Group', name), refusals(replies)] };
     if (replies[0] === null) return { top: [heading('Group', name), h('p', null, 'There is no such group.')] };
-    const group = fields(replies[0]);
     const [members, paged_members] = page_of(group.members.map(fields), 'members');
-    const [offsets, paged_offsets] = page_of(replies[1].map(fields), 'offsets');
+    const [offsets, paged_offsets] = page_of(partitions, 'offsets');
     const reset = ['HF.GROUP', 'RESET', name, offsets[0]?.topic ?? '<topic>', 'END'];
 
     return {
@@ -220,11 +225,13 @@ async function one_group(name) {
             heading('Group', name),
             facts([
                 ['State', group.state],
-                ['Lag', count(number(group.lag))],
+                ['Lag', lag_text(lag)],
                 ['Generation', group.generation],
                 ['Assignor', group.protocol ? shown(group.protocol) : '–'],
             ]),
             paged_offsets(table('Offsets', OFFSETS, offsets, (o) => `${o.topic} ${o.partition}`, 'No offsets.')),
+            partitions.some((p) => !('time' in p)) &&
+                h('p', { class: 'note' }, 'The lag of a partition without a commit is counted from its first offset.'),
             paged_members(table('Members', MEMBERS, members, (m) => JSON.stringify(m.id), 'None.')),
             await links_to_console([
                 ['Rewind to the start', `HF.GROUP RESET ${word(name)} <topic> FIRST`, reset],
@@ -288,7 +295,10 @@ export const topics = {
 
         show(parts.top, found.top);
         if (was_open) parts.top.querySelector('details')?.setAttribute('open', '');
-        if (found.partitions) await show_records(parts.records, mine, found.partitions);
+        if (found.partitions) await show_records(parts.records, mine, found.id, found.partitions);
         parts.records.hidden = !found.partitions || mine !== query;
+        if (parts.records.hidden || revealed === mine) return;
+        revealed = mine;
+        if (mine.has('partition')) reveal(parts.records);
     },
 };
