@@ -160,7 +160,7 @@ export async function an_edit_never_overwrites_another_change() {
     await press(row(page, 'job-a'), 'Remove');
     await run(['LPOP', 'queue']);
     await press(page.locator('.editor'), 'Remove');
-    await alerted(page, 'Another client has changed it');
+    await alerted(page, 'The list has moved');
     assert.deepEqual(await run(['LRANGE', 'queue', 0, -1], ['EXISTS', 'shared']), [['job-b'], 0]);
 }
 

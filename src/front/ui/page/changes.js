@@ -24,6 +24,13 @@ const renaming = (member, seen, test, add, remove) => ({
     }),
 });
 
+/* An index does not identify an element, so nothing is offered for overwriting. */
+const at_index = (change) => ({
+    ...change,
+    show: null,
+    conflict: 'The list has moved, or another client has changed this element. Cancel to see the current list.',
+});
+
 export const string_change = (key, value) => replacement('Value', value, ['GET', key], ['SET', key], 'KEEPTTL');
 
 /* For each type: how an element is added, and the changes of a row by the text of their buttons. */
@@ -46,7 +53,7 @@ export const EDITS = {
             plan: (element) => ({ commands: [['RPUSH', key, element]], is_once: true }),
         }),
         row: (key, [index, element]) => ({
-            Edit: () => replacement('Element', element, ['LINDEX', key, index], ['LSET', key, index]),
+            Edit: () => at_index(replacement('Element', element, ['LINDEX', key, index], ['LSET', key, index])),
             Remove() {
                 /* No command removes by index, so the element is first given a unique value. */
                 const mark = `removed-${crypto.getRandomValues(new Uint32Array(4)).join('-')}`;
@@ -54,8 +61,9 @@ export const EDITS = {
                     ['LSET', key, index, mark],
                     ['LREM', key, 1, mark],
                 ];
+                const plan = { probe: ['LINDEX', key, index], commands, is_once: true };
 
-                return removal('element', element, { probe: ['LINDEX', key, index], commands, is_once: true });
+                return at_index(removal('element', element, plan));
             },
         }),
     },

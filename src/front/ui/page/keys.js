@@ -1,10 +1,10 @@
 /* The key browser: a search, the tree of its keys, and the value of one key. The address identifies them. */
 import { h, show } from './dom.js';
-import { address_of_key, take_text } from './link.js';
+import { address_of_key, link_to_key, take_text } from './link.js';
 import { refusals } from './refusal.js';
 import { number } from './reply.js';
 import { Tree } from './tree.js';
-import { show_key } from './value.js';
+import { key_view } from './value.js';
 
 const TYPES = ['string', 'hash', 'list', 'set', 'zset', 'stream', 'hf-lock'];
 const DATABASES = 16;
@@ -14,7 +14,9 @@ let tree = null;
 let searched = null; /* the arguments of the tree */
 let is_submitted = false; /* the next search comes from the form, so it opens a key of that name */
 let query = new URLSearchParams();
-let opened = null; /* the address of the key that is shown */
+let opened = null; /* the key that is shown: {address, id, database, key, is_busy}, and what key_view() returns */
+const drafts = new Map(); /* by id: the keys that were left with an open form */
+let has_moved = false; /* the address has changed since the last refresh */
 
 function show_tree() {
     show(parts.status, tree.status());
@@ -33,6 +35,8 @@ function search(database, input, type) {
         is_submitted = false;
         tree = new Tree(database, input, type, show_tree);
         tree.begin((key) => location.hash === address && location.replace(address_of_key(database, key, query)));
+    } else {
+        tree.renew(has_moved);
     }
     show_tree();
 }
@@ -50,27 +54,39 @@ function find(event) {
     else location.hash = `#/keys?${wanted}`;
 }
 
-async function show_chosen() {
-    const key = take_text(query, 'key');
+function open_key(database, key) {
+    const id = JSON.stringify([database, key]);
     const without = new URLSearchParams(query);
 
     without.delete('key');
     without.delete('key64');
-    parts.both.classList.toggle('has-key', key !== null);
-    if (key === null) {
-        opened = null;
-        show(parts.key, h('p', { class: 'note' }, 'Select a key to see and edit its value.'));
-        return;
+    if (opened?.is_edited()) drafts.set(opened.id, opened);
+    opened = drafts.get(id) ?? null;
+    drafts.delete(id);
+    if (key !== null) {
+        opened ??= { id, database, key, ...key_view(database, key, `#/keys?${without}`, () => tree.update(key)) };
+        opened.address = String(query);
     }
-    if (opened === String(query)) return;
-    const mine = (opened = String(query));
-
-    parts.key.replaceChildren();
-    const is_read = await show_key(parts.key, number(query.get('db') ?? 0), key, `#/keys?${without}`, () =>
-        tree.update(key),
+    parts.both.classList.toggle('has-key', key !== null);
+    parts.key.replaceChildren(
+        ...(opened?.children ?? [h('p', { class: 'note' }, 'Select a key to see and edit its value.')]),
     );
+    show(
+        parts.drafts,
+        [...drafts.values()].map((draft) =>
+            h('p', { class: 'warn' }, 'An edit is not saved: ', link_to_key(draft.database, draft.key)),
+        ),
+    );
+    parts.drafts.hidden = drafts.size === 0;
+}
 
-    if (!is_read && opened === mine) opened = null; /* refresh() tries again */
+async function show_chosen() {
+    if (opened?.address !== String(query)) open_key(number(query.get('db') ?? 0), take_text(query, 'key'));
+    const mine = opened;
+
+    if (mine === null || mine.is_busy) return;
+    mine.is_busy = true;
+    await mine.update().finally(() => (mine.is_busy = false));
 }
 
 export const keys = {
@@ -102,6 +118,7 @@ export const keys = {
             status: h('div', { class: 'bar' }),
             errors: h('div', null),
             list: h('ul', { class: 'keys tree' }),
+            drafts: h('div', { hidden: true }),
             key: h('div', { id: 'key' }),
             both: h('div', { class: 'both' }),
         };
@@ -115,20 +132,22 @@ export const keys = {
                 h('label', null, 'Database', parts.database),
                 h('button', null, 'Find'),
             ),
+            parts.drafts,
             parts.both,
         );
     },
 
     open(wanted) {
         query = wanted;
+        has_moved = true;
         parts.database.value = query.get('db') ?? '0';
         parts.pattern.value = query.get('match') ?? '';
         parts.type.value = query.get('type') ?? '';
     },
 
-    /* Keys are read when somebody asks for them, and again only after a failure. */
     async refresh() {
         search(number(query.get('db') ?? 0), query.get('match') ?? '', query.get('type') ?? '');
+        has_moved = false;
         show_chosen();
     },
 };

@@ -25,19 +25,21 @@ const bytes_in = (text) =>
 const text_from = (name) => text_of(Uint8Array.from(name, (char) => char.charCodeAt(0)));
 const literal = (name) => name.replace(/[*?[\]\\]/g, '\\$&');
 
-/* The names that the input can stand for, its glob pattern, and the prefix of all matches. Input without wildcards is a
- * prefix. */
+/* Returns the names that the input can stand for, and its readings in the order in which they are tried: each is a glob
+ * pattern and the prefix of all its matches. Brackets and backslashes also occur in names, so input without * and ? is
+ * first read as a prefix. */
 function parse(input) {
     const typed = bytes_in(input);
     const name = bytes_in(input === '""' ? '' : (unescaped(input) ?? input));
-    const names = input ? [...new Set([name, typed])] : [];
-
-    if (!/[*?[]/.test(input)) return { names, pattern: `${literal(name)}*`, start: name };
+    const names = [...new Set([name, typed])];
+    const prefixes = names.map((start) => ({ pattern: `${literal(start)}*`, start }));
     const pattern = typed.replace(/\\(x[0-9a-fA-F]{2}|[^])/g, (escape) =>
         unescaped(escape) === null ? escape : literal(bytes_in(unescaped(escape))),
     );
+    const glob = { pattern, start: /^(?:[^*?[\\]|\\[^])*/.exec(pattern)[0].replace(/\\([^])/g, '$1') };
+    const readings = /[*?]/.test(input) ? [glob] : input.includes('[') ? [...prefixes, glob] : prefixes;
 
-    return { names, pattern, start: /^(?:[^*?[\\]|\\[^])*/.exec(pattern)[0].replace(/\\([^])/g, '$1') };
+    return { names: input ? names : [], readings };
 }
 
 /* entries: by "0" and the prefix of a subfolder or "1" and the name of a key, so that subfolders sort first. Entries
@@ -85,19 +87,21 @@ let searches = 0;
 /* One search. changed() is called whenever rows() or status() would return something new. */
 export class Tree {
     constructor(database, input, type, changed) {
-        const { names, pattern, start } = parse(input);
+        const { names, readings } = parse(input);
 
         this.database = database;
         this.type = type;
         this.changed = changed;
         this.names = names;
-        this.pattern = pattern;
-        this.start = start;
-        this.root = new_folder(/^(?:[^]*[:/])?/.exec(this.start)[0]);
-        this.id = searches++; /* in data-key, so that no element keeps a listener of an earlier search */
+        this.readings = readings;
+        this.use(readings[0]);
         this.is_filtered = Boolean(input || type);
         this.exact = []; /* the keys that have the input as their name */
         this.details = new Map();
+        this.round = 0; /* details of an earlier one are outdated */
+        this.is_outdated = false; /* the number of keys has changed since the scan */
+        this.is_renewing = true;
+        this.is_due = false;
         this.errors = [];
         this.step = STEP;
         this.total = 0;
@@ -105,15 +109,81 @@ export class Tree {
         this.is_broken = false; /* the first requests failed, so the search must be repeated */
     }
 
+    use({ pattern, start }) {
+        this.pattern = pattern;
+        this.start = start;
+        this.root = new_folder(/^(?:[^]*[:/])?/.exec(start)[0]);
+        this.id = searches++; /* in data-key, so that no element keeps a listener of an earlier search */
+    }
+
+    async find_exact() {
+        await this.describe(this.names);
+        this.exact = this.names.filter((name) => !['none', null].includes(this.details.get(name).type));
+    }
+
+    /* Scans for each reading until one finds keys. If none does, the first one remains for "Scan all". */
+    async scan_readings() {
+        let first = null;
+
+        for (const reading of this.readings) {
+            if (reading.pattern !== this.pattern) this.use(reading);
+            if (!(await this.scan(this.root))) return false;
+            if (this.root.found > 0 || !this.root.is_wanted || this.is_closed) return true;
+            first ??= { pattern: this.pattern, start: this.start, root: this.root, id: this.id };
+        }
+        Object.assign(this, first);
+        this.changed();
+        return true;
+    }
+
     /* Calls found(key) before the scan if the input is the name of a key. */
     async begin(found) {
-        this.is_broken = !(await this.attempt(async () => {
-            await this.describe(this.names);
-            this.exact = this.names.filter((name) => !['none', null].includes(this.details.get(name).type));
-        }));
+        this.is_broken = !(await this.attempt(() => this.find_exact()));
         if (this.is_broken || this.is_closed) return;
         if (this.exact.length > 0) found(text_from(this.exact[0]));
-        this.is_broken = !(await this.scan(this.root)) && this.root.examined === 0;
+        this.is_broken = !(await this.scan_readings()) && this.root.examined === 0;
+        this.is_renewing = false;
+    }
+
+    *open_folders(folder = this.root) {
+        yield folder;
+        for (const entry of folder.entries.values()) if (entry.folder) yield* this.open_folders(entry.folder);
+    }
+
+    /* Entries keep their identity, because the listeners of their rows refer to them. */
+    async rescan(folder) {
+        const fresh = { ...new_folder(folder.prefix), rows: folder.rows, is_wanted: true };
+
+        while (fresh.is_wanted && !fresh.is_complete && fresh.found < FOUND_MAX) await this.scan_step(fresh);
+        await this.describe_rows(fresh);
+        for (const [id, { count: n, names }] of fresh.entries)
+            if (folder.entries.has(id))
+                fresh.entries.set(id, Object.assign(folder.entries.get(id), { count: n, names }));
+        Object.assign(folder, fresh, { rows: folder.rows });
+    }
+
+    /* Reads the keys again if their number has changed, or if is_forced. In a database that takes more than one SCAN,
+     * it only updates the rows that are shown. */
+    async renew(is_forced) {
+        this.is_due ||= is_forced;
+        if (this.is_renewing || this.root.examined === 0) return;
+        if ([...this.open_folders()].some((folder) => folder.is_busy)) return;
+        this.is_renewing = true;
+        await this.attempt(async () => {
+            const may_count = !Number.isNaN(this.total);
+            const total = may_count ? number((await read(this.database, [['DBSIZE']]))[0]) : NaN;
+            const has_changed = total >= 0 && total !== this.total;
+            const has_expired = this.details.values().some((d) => d.round === this.round && d.end_ms < Date.now());
+
+            if (!has_changed && !has_expired && !this.is_due) return;
+            this.is_due = false;
+            this.round++;
+            this.is_outdated = total > STEP && (this.is_outdated || has_changed);
+            await this.find_exact();
+            for (const folder of this.open_folders())
+                await (total <= STEP && !folder.is_busy ? this.rescan(folder) : this.describe_rows(folder));
+            if (total >= 0) this.total = total;
+        }).finally(() => (this.is_renewing = false));
     }
 
     async attempt(work) {
@@ -147,7 +217,8 @@ export class Tree {
 
                 this.details.set(name, {
                     type: error_of(type) ? null : type,
-                    end_ms: number(ttl) >= 0 ? Date.now() + number(ttl) : null,
+                    round: this.round,
+                    end_ms: number(ttl) >= 0 ? Date.now() + number(ttl) : NaN,
                     bytes: number(bytes),
                 });
             });
@@ -157,7 +228,7 @@ export class Tree {
     describe_rows(folder) {
         const names = visible(folder).flatMap((entry) => (is_folder(entry) ? [] : entry.names));
 
-        return this.describe(names.filter((name) => !this.details.has(name)));
+        return this.describe(names.filter((name) => this.details.get(name)?.round !== this.round));
     }
 
     /* Reads the details of a key again. */
@@ -258,6 +329,7 @@ export class Tree {
             text = `${plural(found, 'key')}${this.is_filtered && this.total ? ` of ${count(this.total)}` : ''}.`;
         else if (folder.examined === 0) text = this.errors.length > 0 ? '' : 'Searching…';
         else text += folder.is_busy ? '…' : '. The list is incomplete.';
+        if (this.is_outdated && folder === this.root) text += ' Keys have changed since the scan; Find repeats it.';
         return [
             h('span', { class: 'note', role: folder === this.root ? 'status' : null }, text),
             !folder.is_complete &&

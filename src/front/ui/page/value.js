@@ -14,6 +14,11 @@ const STRING_PAGE = 64 * 1024;
 const VALUE_CHARS = 2000;
 /* HF_UI_TEXT_BYTES_MAX: the node truncates longer texts. */
 const EDIT_BYTES_MAX = 256 * 1024;
+/* A search in a hash or a set examines this many elements in one request, and pauses after this many requests. */
+const SEARCH_STEP = 2000,
+    SEARCH_STEPS_MAX = 50;
+/* HF.GETV returns a string in full, so the version of a larger one is not watched. */
+const WATCHED_BYTES_MAX = 256 * 1024;
 const EXAMPLE_ROW = ['0', '0'];
 
 /* An element of a collection. */
@@ -43,6 +48,11 @@ function edit_button(view, text, name, change, where = (button) => button.parent
     return button;
 }
 
+function scan(command, key, at, match) {
+    if (!match) return [command, key, at, 'COUNT', PAGE];
+    return [command, key, at, 'COUNT', SEARCH_STEP, 'MATCH', `*${match.replace(/[*?[\]\\]/g, '\\$&')}*`];
+}
+
 /* For each type of many elements: what counts them, how the page behind `at` is asked for and understood, and how it is
  * shown. next: where the page after it begins, null when it was the last one. */
 const COLLECTIONS = {
@@ -50,7 +60,8 @@ const COLLECTIONS = {
         size: 'HLEN',
         noun: 'field',
         start: '0',
-        ask: (key, at) => ['HSCAN', key, at, 'COUNT', PAGE],
+        has_search: true,
+        ask: (key, at, match) => scan('HSCAN', key, at, match),
         take: ([next, items]) => ({ rows: pairs(items), next: next === '0' ? null : next }),
         columns: [
             { title: 'Field', cell: (row) => part(row[0]) },
@@ -75,7 +86,8 @@ const COLLECTIONS = {
         size: 'SCARD',
         noun: 'member',
         start: '0',
-        ask: (key, at) => ['SSCAN', key, at, 'COUNT', PAGE],
+        has_search: true,
+        ask: (key, at, match) => scan('SSCAN', key, at, match),
         take: ([next, items]) => ({ rows: items.map((item) => [item]), next: next === '0' ? null : next }),
         columns: [{ title: 'Member', class: 'wide', cell: (row) => part(row[0]) }],
     },
@@ -185,6 +197,16 @@ function as_json(value) {
         .join('');
 }
 
+/* The end of a page can split a character, whose first one to three bytes are then omitted. */
+function whole_characters(bytes) {
+    for (let n = 0; n < 4; n++) {
+        const text = text_of(bytes.subarray(0, bytes.length - n));
+
+        if (typeof text === 'string') return text;
+    }
+    return text_of(bytes);
+}
+
 async function show_string(element, view) {
     const { database, key } = view;
     let bytes = new Uint8Array(),
@@ -227,7 +249,7 @@ async function show_string(element, view) {
     }
 
     function draw() {
-        const text = text_of(bytes);
+        const text = bytes.length < total ? whole_characters(bytes) : text_of(bytes);
         const json = bytes.length === total ? as_json(text) : undefined;
         const ways = { Text: true, JSON: json !== undefined, Bytes: true };
         const now = ways[view.way] ? view.way : (typeof text === 'string' ? 'Text' : 'Bytes');
@@ -275,7 +297,7 @@ async function show_string(element, view) {
 /* ---- the others -------------------------------------------------------------------------------------------------- */
 
 async function show_collection(element, view, type) {
-    const { database, key } = view;
+    const { database, key, match } = view;
     const kind = COLLECTIONS[type],
         edits = EDITS[type];
     const rows = new Map(); /* a walk may meet an element twice */
@@ -291,7 +313,13 @@ async function show_collection(element, view, type) {
     let at = kind.start;
 
     async function more() {
-        const [length, reply] = await read(database, [[kind.size, key], kind.ask(key, at)]);
+        const goal = rows.size + (match ? PAGE : 1);
+
+        for (let n = 0; n < SEARCH_STEPS_MAX && at !== null && rows.size < goal; n++) await step();
+    }
+
+    async function step() {
+        const [length, reply] = await read(database, [[kind.size, key], kind.ask(key, at, match)]);
 
         if (error_of(reply)) {
             show(element, refusals([reply]));
@@ -310,7 +338,7 @@ async function show_collection(element, view, type) {
                 columns,
                 [...rows.values()],
                 (row) => JSON.stringify(row[0]),
-                'Nothing.',
+                !match ? 'Nothing.' : at === null ? 'None matches.' : 'None matches so far.',
             ),
             h(
                 'div',
@@ -322,6 +350,21 @@ async function show_collection(element, view, type) {
     }
     do await more();
     while (at !== null && rows.size < view.rows);
+}
+
+function search_form(view, noun) {
+    const input = h('input', { type: 'search', value: view.match, autocapitalize: 'none', spellcheck: 'false' });
+    const button = h('button', { 'data-key': 'search' }, 'Search');
+
+    function search(event) {
+        event.preventDefault();
+        view.match = input.value;
+        view.rows = 0;
+        view.reload('', button);
+    }
+    const label = h('label', null, `Name of the ${noun} contains`, input);
+
+    return h('form', { class: 'bar', onsubmit: search }, label, button);
 }
 
 const GROUPS = [
@@ -410,17 +453,28 @@ function permitted_edits(type, key) {
     return permitted(Object.fromEntries(Object.entries(all).map(([name, make]) => [name, commands_of(key, make())])));
 }
 
-/* Returns the parts of the view below its title. */
-async function parts_of(view) {
-    const { database, key } = view;
-    const body = h('div', null),
-        groups = h('div', null);
+const expiry_text = (ttl) => (number(ttl) >= 0 ? `expires in ${duration(number(ttl))}` : 'does not expire');
+
+/* `mark` differs after a change of the key. */
+async function read_facts({ database, key }) {
     const [type, ttl, end, memory] = await read(database, [
         ['TYPE', key],
         ['PTTL', key],
         ['PEXPIRETIME', key],
         ['MEMORY', 'USAGE', key],
     ]);
+    const getv = ['HF.GETV', key];
+    const is_cheap = type !== 'string' || number(memory) <= WATCHED_BYTES_MAX;
+    const [stored] = is_cheap && (await permitted({ getv: [getv] })).has('getv') ? await read(database, [getv]) : [];
+
+    return { type, ttl, end, memory, mark: JSON.stringify([type, end, memory, stored?.[1]]) };
+}
+
+/* Returns the parts of the view below its title. */
+async function parts_of(view, { type, ttl, end, memory }) {
+    const { database, key } = view;
+    const body = h('div', null),
+        groups = h('div', null);
 
     if (error_of(type)) return [refusals([type])];
     if (type === 'none') return [h('p', { class: 'note' }, `There is no such key in database ${database}.`)];
@@ -429,12 +483,16 @@ async function parts_of(view) {
         type,
         !error_of(memory) && size(number(memory)),
         /[^ -~]/.test(escaped(key)) && `name: ${plural(bytes_of(key).length, 'byte')}`,
-        !error_of(ttl) && (number(ttl) >= 0 ? `expires in ${duration(number(ttl))}` : 'does not expire'),
     ];
     const about = h(
         'div',
         { class: 'bar about' },
-        h('span', { class: 'note' }, facts.filter(Boolean).join(' · ')),
+        h(
+            'span',
+            { class: 'note' },
+            facts.filter(Boolean).join(' · '),
+            !error_of(ttl) && [' · ', h('span', { class: 'expiry' }, expiry_text(ttl))],
+        ),
         view.may.has('expiry') &&
             edit_button(view, 'Change expiry', 'expiry', () => expiry_change(key, end, number(ttl))),
         h('button', { type: 'button', 'data-key': 'reload', onclick: (e) => view.reload('', e.target) }, 'Refresh'),
@@ -445,43 +503,77 @@ async function parts_of(view) {
     else if (COLLECTIONS[type]) await show_collection(body, view, type);
     else body.textContent = 'This page cannot show keys of this type.';
     if (type === 'stream') await show_groups(groups, database, key);
-    return [about, body, groups, await changes_of(type, database, key)];
+    const search = COLLECTIONS[type]?.has_search ? [search_form(view, COLLECTIONS[type].noun)] : [];
+
+    return [about, ...search, body, groups, await changes_of(type, database, key)];
 }
 
-/* back: the address of the list. changed() is called after each reload. Returns whether there was an answer. */
-export async function show_key(element, database, key, back, changed) {
+/* back: the address of the list. changed() is called after each reload. update() reads the key, and shows it
+ * again if it has changed. */
+export function key_view(database, key, back, changed) {
     const title = h('h2', { tabindex: -1 }, shown(key, { chars: Infinity }));
     const status = h('p', { class: 'note', role: 'status' }, 'Reading…');
     const content = h('div', { class: 'content' });
-    /* rows and way: how much of the value is shown and how, which a reload keeps. */
-    const view = { element: content, database, key, rows: 0, way: null, may: new Set(), reload };
+    /* rows, match and way: how much of the value is shown and how, which a reload keeps. */
+    const view = { element: content, database, key, rows: 0, match: '', way: null, may: new Set(), reload };
+    let mark = null,
+        n_loads = 0;
 
+    /* An update must not take away a form, the focus of an input, or a selection. */
+    const is_in_use = () =>
+        content.querySelector('.editor, input:focus') !== null ||
+        (!getSelection().isCollapsed && content.contains(getSelection().anchorNode));
+
+    /* message: null for an update that the user has not asked for. */
     async function load(message) {
+        const mine = message === null ? n_loads : ++n_loads;
+        const is_wanted = () => mine === n_loads && (message !== null || !is_in_use());
+
         try {
-            content.replaceChildren(...(await parts_of(view)));
-            status.textContent = message;
-            return true;
+            const facts = await read_facts(view);
+            const expiry = content.querySelector('.expiry');
+
+            if (expiry && !error_of(facts.ttl) && facts.type !== 'none') show(expiry, expiry_text(facts.ttl));
+            if ((message === null && facts.mark === mark) || !is_wanted()) return;
+            const children = await parts_of(view, facts);
+            const focused = content.contains(document.activeElement) && document.activeElement;
+
+            if (!is_wanted()) return;
+            content.replaceChildren(...children);
+            if (focused) focus_like(focused, { preventScroll: true });
+            mark = facts.mark;
+            status.textContent = message ?? '';
         } catch (failure) {
             if (!failure.why) throw failure;
+            if (!is_wanted()) return;
             const again = h('button', { type: 'button', onclick: () => reload('', again) }, 'Refresh');
 
             content.replaceChildren(h('div', null, again));
-            status.textContent = `${message} ${failure.message}`;
-            return false;
+            mark = null;
+            status.textContent = `${message ?? ''} ${failure.message}`;
         }
+    }
+
+    function focus_like(former, options) {
+        const buttons = former.dataset.key ? [...content.querySelectorAll('button')] : [];
+
+        (buttons.find((button) => button.dataset.key === former.dataset.key) ?? title).focus(options);
     }
 
     async function reload(message, opener) {
         await load(message);
         if (!content.isConnected) return;
-        ([...content.querySelectorAll('button')].find((b) => b.dataset.key === opener.dataset.key) ?? title).focus();
+        focus_like(opener);
         changed();
     }
 
-    element.replaceChildren(
-        h('a', { class: 'back', href: back }, '← All keys'),
-        h('div', { class: 'bar title' }, title, status),
-        content,
-    );
-    return load('');
+    return {
+        children: [
+            h('a', { class: 'back', href: back }, '← All keys'),
+            h('div', { class: 'bar title' }, title, status),
+            content,
+        ],
+        is_edited: () => content.querySelector('.editor') !== null,
+        update: () => load(null),
+    };
 }
