@@ -113,7 +113,7 @@ LAYERS = {
         "kafka": "acl audit batch broker client command consensus coord dispatch group load local mesh route topic "
                  "transaction",
         "http": "audit command entry local tls uv",
-        "ui": "client command http redis uv acl",
+        "ui": "client command http redis uv acl sql",
         "hrana": "acl client command http pipeline redis tls",
     },
     "server": {

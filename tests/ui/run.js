@@ -4,6 +4,7 @@ import { browser, cluster } from './browser.js';
 import * as archive from './archive.js';
 import * as console_tests from './console.js';
 import * as copies from './copies.js';
+import * as data from './data.js';
 import * as edit from './edit.js';
 import * as failover from './failover.js';
 import * as faults from './faults.js';
@@ -20,7 +21,7 @@ import * as topics from './topics.js';
 import * as upgrade from './upgrade.js';
 
 const wanted = process.argv.slice(2).filter((arg) => !arg.startsWith('--'));
-const views = [summary, look, keys, console_tests, edit, topics, sql, functions, tenants, space, archive, rights];
+const views = [summary, look, keys, console_tests, edit, topics, sql, data, functions, tenants, space, archive, rights];
 const suites = process.argv.includes('--pictures')
     ? [await import('./pictures.js')]
     : [...views, failover, faults, copies, shards, upgrade];

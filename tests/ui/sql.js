@@ -30,7 +30,7 @@ export async function the_sql_schema_and_rows_are_shown_as_text() {
     await page.getByRole('region', { name: 'Definition' }).getByText('CREATE INDEX by_x').waitFor();
     await page.getByRole('button', { name: 'Show rows' }).click();
     await page.locator('#sql-outcome').getByText('2 rows').waitFor();
-    assert.deepEqual(await cells(page), ['1', MARKUP, 'NULL', '9007199254740993', 'NULL', '\\xff\\x00']);
+    assert.deepEqual(await cells(page), ['1', MARKUP, 'NULL', '9007199254740993', 'NULL', "x'ff00'"]);
     assert.equal(await page.locator('.grid td > .note').count(), 1, 'NULL differs from the text NULL');
 
     await cluster.run(['SQL.EXEC', `DROP TABLE ${quoted(ODD)}`]);

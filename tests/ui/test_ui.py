@@ -16,10 +16,14 @@ import sys
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 from harness import CLEAN, HOLDFASTD, Cluster, ReplyError, Skip, at, need_crash_points, tool, wait_for  # noqa: E402
+from kafka_clients import TRANSACTIONAL, Producer  # noqa: E402
+from kafka_wire import Kafka, batch  # noqa: E402
 from operations import SMALL, cut_journals, fill  # noqa: E402
 from releases import old_server  # noqa: E402
 from shards import Sharded  # noqa: E402
 from tool_runs import succeed  # noqa: E402
+
+CONSUMER_GROUP_HEARTBEAT = 68
 
 
 def from_text(arg):
@@ -74,6 +78,21 @@ class Hands:
         code, out, err = tool("import", f"{self.cluster.dir}/backup.zst", "--topic", topic, "--existing", "replace",
                               *at(self.cluster.leader()))
         assert code == 0, (out, err)
+
+    def join_group(self, group, topic):
+        """A consumer gets all partitions of the topic, and commits nothing."""
+        kafka = Kafka(self.cluster.leader().kafka_port)
+        reply = kafka.ask(CONSUMER_GROUP_HEARTBEAT, 1, group, "idle", 0, None, None, 60000, [topic], None, "range", [])
+        assert reply[1] == 0, reply
+
+    def append_aborted(self, topic, n):
+        producer = Producer(self.cluster.leader(), "aborter")
+        assert producer.init() == 0
+        producer.add((topic, [0]))
+        for first in range(0, n, 1000):
+            data = batch([b"aborted"] * 1000, producer.id, producer.epoch, first, TRANSACTIONAL)
+            assert producer.kafka.produce(topic, 0, data, producer.name)[0] == 0
+        assert producer.end(False) == 0
 
     def check(self):
         code, out, err = tool("check", *at(self.cluster.leader()))
@@ -196,7 +215,7 @@ def main():
         sys.exit("chromium is not on PATH: apt-get install chromium")
     if not os.path.isdir(os.path.join(HERE, "node_modules")):
         sys.exit("playwright-core is not there: npm ci in tests/ui")
-    with Cluster(3, extra=SMALL, room=1) as cluster:
+    with Cluster(3, extra=SMALL, room=1).with_kafka() as cluster:
         hands = Hands(cluster)
         tests = subprocess.Popen(["node", "run.js", *sys.argv[1:]], cwd=HERE, text=True, stdin=subprocess.PIPE,
                                  stdout=subprocess.PIPE, env={**CLEAN, "CHROMIUM": browser})

@@ -16,6 +16,7 @@
 #include "command/command.h"
 #include "ui/json.h"
 #include "ui/reply.h"
+#include "ui/statement.h"
 #include "value/read.h"
 
 static const char lost[] = "UNKNOWN outcome: the connection ended before the reply arrived; the command may have been "
@@ -33,6 +34,7 @@ struct hf_ui_command {
     size_t json_bytes;      /* of its run, up to and including this reply */
     bool is_first, is_last; /* of its run */
     bool is_use;            /* the hidden one */
+    bool is_pipeline;       /* it was sent as SQL.RUN */
     uint32_t n_words;
     struct hf_slice words[]; /* followed by their bytes */
 };
@@ -128,6 +130,8 @@ static void convert(struct hf_job *job)
     struct hf_ui_command *c = job->data;
     struct hf_ui_run *run = c->run;
 
+    if (c->is_pipeline && c->error == NULL)
+        hf_ui_statement_convert(&c->reply);
     run->is_error = c->error != NULL || hf_reply_first_tag(hf_buf_slice(&c->reply)) == HF_REPLY_ERROR;
     if (c->is_use) {
         if (run->is_error)
@@ -228,6 +232,18 @@ static bool may_send(const struct hf_ui_session *s, const struct hf_ui_command *
     return is_there || (client->is_in_multi && hf_slice_is(c->words[0], "discard"));
 }
 
+static bool send_command(struct hf_ui_session *s, struct hf_ui_command *c)
+{
+    struct hf_args args = {c->words, c->n_words};
+    struct hf_ui_statement statement = {0};
+    bool is_taken;
+
+    c->is_pipeline = c->run->marks_blobs && hf_ui_statement_rewrite(&args, &statement);
+    is_taken = hf_net_session_run(s->conn, &args);
+    hf_buf_free(&statement.pipeline);
+    return is_taken;
+}
+
 static void send_commands(void *data)
 {
     struct hf_ui_session *s = data;
@@ -239,7 +255,7 @@ static void send_commands(void *data)
         if (!may_send(s, c)) {
             c->error = elsewhere;
             convert_answered(s);
-        } else if (!hf_net_session_run(s->conn, &(struct hf_args){c->words, c->n_words})) {
+        } else if (!send_command(s, c)) {
             return;
         }
     }

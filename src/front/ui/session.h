@@ -17,6 +17,7 @@ struct hf_ui_run {
     struct hf_admin_request *request;
     struct hf_json_tenant tenant; /* in which the commands run; owned by the run */
     struct hf_buf replies;        /* JSON, separated by commas; appended to what the caller has put there */
+    bool marks_blobs;             /* see statement.h */
     bool is_error;                /* the last reply is an error */
     enum hf_outcome outcome;      /* of the first command, if the connection has answered it */
     /* private */

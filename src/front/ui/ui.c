@@ -417,6 +417,7 @@ static void run_commands(struct hf_ui *ui, struct hf_admin_request *r)
                           .request = r,
                           .job = {.data = p, .run = parse_commands, .done = on_parsed},
                           .run = hf_ui_run_new(r, on_ran)};
+    p->run->marks_blobs = strcmp(r->url, "/ui/sql") == 0;
     hf_buf_printf(&p->run->replies, "{\"replies\":[");
     hf_ui_session_charge(l->session, &p->job);
     hf_worker_submit(ui->env, &ui->worker, &p->job);
@@ -443,7 +444,8 @@ static bool is_json(const char *type)
 
 static bool has_commands(const struct hf_admin_request *r)
 {
-    return strcmp(r->url, "/ui/run") == 0 || strcmp(r->url, "/ui/check") == 0 || strcmp(r->url, "/ui/secret") == 0;
+    return strcmp(r->url, "/ui/run") == 0 || strcmp(r->url, "/ui/sql") == 0 || strcmp(r->url, "/ui/check") == 0 ||
+           strcmp(r->url, "/ui/secret") == 0;
 }
 
 static void serve_post(struct hf_ui *ui, struct hf_admin_request *r)

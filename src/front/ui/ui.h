@@ -4,6 +4,7 @@
  *   GET  /ui, /ui/NAME   the files of the page, which are compiled into the program
  *   POST /ui/login       {"user":"ada","password":"..."}: {"token":"...","user":"ada"}
  *   POST /ui/run         with the token, {"commands":[["GET","k"]]}: {"replies":["v"]}; see reply.h for the format
+ *   POST /ui/sql         the same, but in the rows of a statement without arguments, a blob is an array of one text
  *   POST /ui/check       the same, but runs nothing: {"replies":[true]} if the user has the permissions
  *   POST /ui/secret      likewise: {"replies":[true]} if the command has a secret word (command/secret.h)
  *   POST /ui/logout

@@ -312,8 +312,10 @@ bool hf_sql_request(const struct hf_args *args, struct hf_buf *scratch, struct h
 
 /* ---- replies ------------------------------------------------------------------------------------- */
 
-static void reply_value(struct hf_sql_value value, struct hf_reply *out)
+static void reply_value(struct hf_sql_value value, bool marks_blobs, struct hf_reply *out)
 {
+    if (marks_blobs && value.type == HF_SQL_BLOB)
+        hf_reply_array(out, 1);
     switch (value.type) {
     case HF_SQL_NULL:
         hf_reply_null(out);
@@ -331,7 +333,7 @@ static void reply_value(struct hf_sql_value value, struct hf_reply *out)
     }
 }
 
-static void reply_statement(struct hf_slice bytes, uint64_t bytes_max, struct hf_reply *out)
+static void reply_statement(struct hf_slice bytes, uint64_t bytes_max, bool marks_blobs, struct hf_reply *out)
 {
     size_t start = out->buf.len;
     struct hf_results results;
@@ -364,7 +366,7 @@ static void reply_statement(struct hf_slice bytes, uint64_t bytes_max, struct hf
         }
         hf_reply_array(out, r.column_count);
         for (uint32_t i = 0; i < r.column_count; i++)
-            reply_value(hf_sql_value_read(&r.rows), out);
+            reply_value(hf_sql_value_read(&r.rows), marks_blobs, out);
     }
     hf_reply_bulk_str(out, "changes");
     hf_reply_int(out, r.changes);
@@ -374,7 +376,12 @@ static void reply_statement(struct hf_slice bytes, uint64_t bytes_max, struct hf
 
 void hf_sql_reply_statement(struct hf_slice results, struct hf_reply *out)
 {
-    reply_statement(results, 0, out);
+    reply_statement(results, 0, false, out);
+}
+
+void hf_sql_reply_marking_blobs(struct hf_slice results, struct hf_reply *out)
+{
+    reply_statement(results, 0, true, out);
 }
 
 bool hf_sql_meets(struct hf_sql_demand demand, struct hf_slice bytes, struct hf_reply *out)
@@ -386,7 +393,7 @@ bool hf_sql_meets(struct hf_sql_demand demand, struct hf_slice bytes, struct hf_
     if (demand.kind == HF_SQL_ANY_CHANGES)
         return true;
     if (hf_results_parse(bytes, &results) != NULL || !hf_result_next(&results.steps, &r) || r.status != HF_STEP_OK)
-        reply_statement(bytes, 0, out);
+        reply_statement(bytes, 0, false, out);
     else if (r.changes == demand.rows || (is_minimum && r.changes > demand.rows))
         return true;
     else
@@ -400,5 +407,5 @@ void hf_sql_reply(const struct hf_command *row, struct hf_slice results, uint64_
     if (strcmp(row->name, HF_COMMAND_SQL_RUN) == 0)
         hf_reply_bulk(out, results);
     else
-        reply_statement(results, bytes_max, out);
+        reply_statement(results, bytes_max, false, out);
 }

@@ -49,6 +49,8 @@ bool hf_sql_meets(struct hf_sql_demand demand, struct hf_slice results, struct h
 void hf_sql_reply(const struct hf_command *row, struct hf_slice results, uint64_t bytes_max, struct hf_reply *out);
 /* The same for SQL.EXEC and SQL.QUERY, without a limit. */
 void hf_sql_reply_statement(struct hf_slice results, struct hf_reply *out);
+/* The same, but a blob is an array of one string. */
+void hf_sql_reply_marking_blobs(struct hf_slice results, struct hf_reply *out);
 
 /* Like seems_to_read of SQL.RUN, where BEGIN does not count as a write. */
 bool hf_sql_seems_to_defer(const struct hf_args *args);

@@ -177,7 +177,8 @@ async function run_line(line, is_first) {
 }
 
 function log_skipped(commands) {
-    if (commands.length > 0) put_answer(log_line(commands.join('\n')), true, 'Not executed because of the failure above.');
+    if (commands.length > 0)
+        put_answer(log_line(commands.join('\n')), true, 'Not executed because of the failure above.');
 }
 
 /* An input stops at its first failure. If it has begun a transaction that is still open, that is discarded, so that a

@@ -96,7 +96,11 @@ function show_choice() {
     show(
         by_id('nav'),
         VIEWS.filter((v) => v === view || (v.is_offered?.() ?? true)).map((v) =>
-            h('a', { href: `#/${v.name}`, 'data-key': v.name, 'aria-current': v === view ? 'page' : null }, v.title),
+            h(
+                'a',
+                { href: v.address?.() ?? `#/${v.name}`, 'data-key': v.name, 'aria-current': v === view && 'page' },
+                v.title,
+            ),
         ),
     );
     show(

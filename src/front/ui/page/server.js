@@ -157,7 +157,7 @@ const CLOSED = 'The connection was closed, which ended its transaction and its c
 let renewal = null;
 
 /* Returns {replies, state, token}. With `only_token`, the commands run on that connection or not at all. */
-async function exchange(commands, { connection = 'page', patience_ms = PATIENCE_MS, path = 'run', only_token }) {
+async function exchange(commands, { connection = 'page', patience_ms = PATIENCE_MS, path = 'run', only_token = null }) {
     const told = request_of(commands.map((c) => c.map((arg) => (typeof arg === 'number' ? String(arg) : arg))));
     let token;
 

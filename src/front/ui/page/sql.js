@@ -1,16 +1,17 @@
 /* SQL tables: a browser for the schema, and a box that runs one statement. The address selects the database and the
  * table. */
 import { build_selector, DEFAULT, in_database, query_of } from './database.js';
-import { h, show, table } from './dom.js';
+import { h, reveal, show, single_click, table } from './dom.js';
 import { put_text, take_text } from './link.js';
 import { refusals } from './refusal.js';
 import { cut_of, error_of, fields, is_text, number, text_in } from './reply.js';
 import { keep, kept, permitted, read, run } from './server.js';
-import { count, duration, escaped, plural, shown, size } from './text.js';
+import { bytes_of, count, duration, escaped, plural, shown, size } from './text.js';
 
 const NAMES_MAX = 500,
     ROWS_MAX = 500,
-    CELLS_MAX = 20000;
+    CELLS_MAX = 20000,
+    BLOB_BYTES = 150;
 const NAMES = `SELECT name, type FROM sqlite_master
     WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY name`;
 const COLUMNS = 'SELECT name, type, "notnull", dflt_value, pk FROM pragma_table_xinfo(?) WHERE hidden <> 1';
@@ -22,6 +23,7 @@ let database = DEFAULT;
 let chosen = null;
 let names = null; /* the reply to NAMES */
 let is_running = false;
+let must_reveal = false; /* the chosen table has not been shown yet */
 
 const rows_of = (reply) => (error_of(reply) ? [] : (fields(reply).rows ?? []));
 const name_of = (name) => shown(name, { chars: 120, is_name: true });
@@ -32,6 +34,7 @@ const is_chosen = (name) => JSON.stringify(name) === JSON.stringify(chosen);
 /* Nothing of the former database stays, including the consent to change it. */
 function use(name) {
     parts.selector.put(name);
+    keep('sql-database', name);
     if (name === database) return;
     database = name;
     chosen = names = null;
@@ -48,11 +51,32 @@ function on_database(name) {
 
 /* ---- the query box ----------------------------------------------------------------------------------------------- */
 
+/* A text that could be taken for another type is quoted as in SQL. */
+const AMBIGUOUS = /^(?:[-+]?(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?$|-?inf$|x?')/i;
+
+function real_text(text) {
+    return /inf/.test(text) ? text.replace('inf', 'Inf') : text.replace(/^(-?\d+)(e|$)/, '$1.0$2');
+}
+
+function blob_text(blob) {
+    const bytes = bytes_of(text_in(blob));
+    const digits = Array.from(bytes.subarray(0, BLOB_BYTES), (byte) => byte.toString(16).padStart(2, '0')).join('');
+
+    return [
+        h('span', { class: 'text' }, `x'${digits}'`),
+        bytes.length > BLOB_BYTES && h('span', { class: 'note' }, `… ${size(cut_of(blob)?.bytes ?? bytes.length)}`),
+    ];
+}
+
+const unambiguous = (text) =>
+    typeof text === 'string' && AMBIGUOUS.test(text) ? `'${text.replaceAll("'", "''")}'` : text;
+
 function cell_of(value) {
     if (value === null) return h('td', null, h('span', { class: 'note' }, 'NULL'));
+    if (Array.isArray(value)) return h('td', null, blob_text(value[0]));
     if (cut_of(value)) return h('td', null, shown(value.cut), h('span', { class: 'note' }, ` of ${size(value.bytes)}`));
-    if (is_text(value)) return h('td', null, shown(value));
-    return h('td', { class: 'number' }, typeof value === 'object' ? (value.integer ?? value.double) : value);
+    if (is_text(value)) return h('td', null, shown(unambiguous(value)));
+    return h('td', { class: 'number' }, value.double ? real_text(value.double) : (value.integer ?? value));
 }
 
 function grid_of(columns, rows) {
@@ -119,7 +143,7 @@ async function run_statement() {
     show_outcome('Running…', false);
     try {
         const command = in_database(asked, may_write ? 'SQL.EXEC' : 'SQL.QUERY', text);
-        const [reply] = await run([command], { connection: 'sql', patience_ms: 0 });
+        const [reply] = await run([command], { connection: 'sql', patience_ms: 0, path: 'sql' });
 
         show_reply(reply, may_write, performance.now() - began);
         if (may_write) dispatchEvent(new Event('holdfast-refresh'));
@@ -145,7 +169,7 @@ function put_statement(text) {
 function on_key(event) {
     if (event.key !== 'Enter' || !(event.ctrlKey || event.metaKey)) return;
     event.preventDefault();
-    run_statement();
+    if (!event.repeat) run_statement();
 }
 
 function build_form() {
@@ -163,19 +187,13 @@ function build_form() {
     parts.may_write = h('input', { type: 'checkbox' });
     return h(
         'form',
-        {
-            class: 'query',
-            onsubmit(event) {
-                event.preventDefault();
-                run_statement();
-            },
-        },
+        { class: 'query', onsubmit: (event) => event.preventDefault() },
         h('label', { for: 'sql-text' }, 'Statement'),
         parts.input,
         h(
             'div',
             { class: 'bar' },
-            h('button', null, 'Run'),
+            h('button', { onclick: single_click(run_statement) }, 'Run'),
             h('label', { hidden: true }, parts.may_write, 'Allow changes'),
             h('span', { class: 'note' }, 'Ctrl+Enter runs the statement.'),
         ),
@@ -249,12 +267,16 @@ function show_table(columns, definitions) {
         !exists && !error_of(definitions) && h('p', { class: 'note' }, 'There is no such table.'),
         refusals([columns, definitions]),
     );
+    if (must_reveal) reveal(parts.table);
+    must_reveal = false;
 }
 
 export const sql = {
     name: 'sql',
     title: 'SQL',
     every_ms: 10000,
+    /* The tab returns to the database of the statement in the box. */
+    address: () => `#/sql?${query_of(kept('sql-database') ?? DEFAULT)}`.replace(/\?$/, ''),
 
     build(section) {
         parts = {
@@ -290,6 +312,7 @@ export const sql = {
     open(query) {
         use(query.get('database') || DEFAULT);
         chosen = take_text(query, 'table');
+        must_reveal = true;
         show_names();
         show(parts.table);
     },
