@@ -16,9 +16,10 @@ defect("failed-call-commits", "R1100", "a call that fails or is refused keeps it
        case=CALLS, jepsen=BANK)
 
 defect("refusal-bypasses-log", "R1101", "a function's refusal is answered from the leader's overlay",
-       ("src/shard/tables/write_job.c", "    (void)verify_indexes(job, caller); /* the request may have repaired",
-        '    result->is_private |= $refusal-bypasses-log && memmem(bytes->data, bytes->len, "REFUSED", 7) != NULL;\n'
-        "    (void)verify_indexes(job, caller); /* the request may have repaired"),
+       ("src/shard/tables/write_job.c", "    if (result->is_private)\n",
+        "    result->is_private |= $refusal-bypasses-log && result->has_call &&\n"
+        '                          memmem(result->reply.buf.data, result->reply.buf.len, "REFUSED", 7) != NULL;\n'
+        "    if (result->is_private)\n"),
        case=CALLS)
 
 defect("code-survives-rollback", "R1102", "a deployment that was rolled back remains in use",
