@@ -331,6 +331,8 @@ static void hand_out(struct hf_dispatcher *d, struct req_list *done)
             admitted = lane;
             (void)hf_stint_count(&d->chores.stint, d->env, REPLY_ITEMS);
         }
+        if (now_ns < req->started_ns) /* the callback of an earlier one has begun and finished it */
+            now_ns = d->env->boot_ns(d->env);
         deliver(d, req, now_ns);
     }
     (void)hf_payer_use(former);
