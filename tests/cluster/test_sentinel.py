@@ -101,12 +101,15 @@ def test_r862_the_sentinel_of_a_tenant_shows_only_addresses():
         listeners = as_tenant(node, "a"), connect_as(Remote(ports[node]), "a", password_of("a"))
         for conn in listeners:
             conn.call("SUBSCRIBE", "+switch-master")
-        application = as_tenant(node, "b")
-        application.call("PSUBSCRIBE", "*")
+        application, lettuce = as_tenant(node, "a"), as_tenant(node, "b")
+        application.call("PSUBSCRIBE", "news.*")
+        lettuce.call("PSUBSCRIBE", "*")
         for old, new in (leader, successor), (successor, leader):
             old.call("HF.TRANSFER", new.number)
+            event = [b"+switch-master", b"mymaster 127.0.0.1 %d 127.0.0.1 %d" % (old.port, new.port)]
             for conn in listeners:
-                assert conn.read()[2].decode() == f"mymaster 127.0.0.1 {old.port} 127.0.0.1 {new.port}"
+                assert conn.read()[1:] == event
+            assert next(reply for reply in iter(lettuce.read, None) if reply[2] != b"+slave")[2:] == event
         assert application.call("PING") == [b"pong", b""]
 
         # The term and the log have changed, and a member is down.

@@ -198,11 +198,19 @@ static struct hf_notify_subscription *link_subscription(struct hf_notify_conn *c
     return s;
 }
 
-/* A pattern such as * does not count on the ordinary port, because a tenant's application does not expect the events.
- */
+/* Lettuce follows the leader with the pattern *, and sends nothing else that identifies it as a Sentinel's client. */
+static bool wants_sentinel_events(const struct hf_notify_topic *t)
+{
+    struct hf_slice name = hf_notify_topic_name(t);
+
+    return hf_is_sentinel_channel(name) ||
+           (t->kind == HF_SUBSCRIPTION_PATTERN && (hf_glob_match(name, hf_slice_str("+switch-master"), false) ||
+                                                   hf_glob_match(name, hf_slice_str("+slave"), false)));
+}
+
 static void count_sentinel(struct hf_notify_conn *c, const struct hf_notify_topic *t, bool is_added)
 {
-    if (c->nt == c->nt->root || !(c->client->is_sentinel || hf_is_sentinel_channel(hf_notify_topic_name(t))))
+    if (c->nt == c->nt->root || !(c->client->is_sentinel || wants_sentinel_events(t)))
         return;
     if (!is_added && --c->nt->n_sentinel_subscriptions == 0)
         c->nt->told_leader[0] = '\0';
