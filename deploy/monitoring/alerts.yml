@@ -501,6 +501,19 @@ groups:
         annotations:
           summary: The consumer group {{ $labels.group }} is falling behind
           description: Its consumers are stuck or too slow. `holdfast group` shows the lag of each partition.
+      - alert: HoldfastTenantGroupFallsBehind
+        # The same for the sum of a tenant's groups with members. That also rises if a group gets members and catches up.
+        expr: |
+          min by (cluster, tenant) (min_over_time(holdfast_tenant_active_group_lag[15m]))
+            > max by (cluster, tenant) (max_over_time(holdfast_tenant_active_group_lag[15m] offset 20m))
+          and min by (cluster, tenant) (min_over_time(holdfast_tenant_group_lag[15m]))
+            > max by (cluster, tenant) (max_over_time(holdfast_tenant_group_lag[15m] offset 20m))
+          and max by (cluster, tenant) (holdfast_tenant_active_group_lag)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A consumer group of the tenant {{ $labels.tenant }} is falling behind
+          description: Its consumers are stuck or too slow. `holdfast group --tenant {{ $labels.tenant }}` shows each group.
       - alert: HoldfastRecordsUnreadable
         expr: increase(holdfast_segment_read_errors_total[15m]) > 0
         labels: {severity: warning}

@@ -2,7 +2,10 @@
 import itertools
 
 from harness import wait_for
+from kafka_wire import Kafka
 from shards import parse_slots, slot_of
+
+SASL_HANDSHAKE, SASL_AUTHENTICATE = 17, 36
 
 
 def password_of(name):
@@ -20,6 +23,13 @@ def login(node, name, protocol=2):
     wait_for(f"the user {name}", lambda: conn.call("ACL", "GETUSER", name))
     conn.call("HELLO", protocol, "AUTH", name, password_of(name))
     return conn
+
+
+def kafka_login(node, name):
+    kafka = Kafka(node.kafka_port)
+    assert kafka.ask(SASL_HANDSHAKE, 1, "PLAIN")[0] == 0
+    assert kafka.ask(SASL_AUTHENTICATE, 1, f"\0{name}\0{password_of(name)}".encode())[0] == 0
+    return kafka
 
 
 def fields_of(row):

@@ -99,6 +99,20 @@ def test_a_minority_limits_no_tenant():
         leave(second, 76, leader, 256 * MIB)
 
 
+def test_a_stopped_member_receives_the_deletions_of_a_tenant():
+    """R932."""
+    with ShimCluster(3, OPTIONS) as c:
+        leader, (full, _) = c.settle(), c.followers()
+        large = tenant(leader, "large", 5)
+        for i in range(3):
+            large.call("COPY", "large", f"copy{i}")
+        wait_for("the sizes", lambda: all(node.counter("tenants_bytes") > 20 * MIB for node in (leader, full)))
+        full.rules(f"free * {36 * MIB}")
+        wait_for("the node to stop following", lambda: full.counter("disk_stopped_following") == 1)
+        large.call("DEL", "large", "copy0", "copy1", "copy2")
+        wait_for("the deletions", lambda: full.counter("tenants_bytes") < MIB)
+
+
 def test_a_small_tenant_cannot_take_the_room_of_the_others():
     """R846"""
     with ShimCluster(1, OPTIONS) as c:

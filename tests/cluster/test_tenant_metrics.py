@@ -8,11 +8,15 @@ import re
 
 from browser import Page, code_of
 from harness import Cluster, at, need_crash_points, run_tests, tool, wait_for
+from kafka_clients import JOIN
+from kafka_wire import Kafka
 from replies import error_of
 from shards import Sharded
-from tenants import create, info, listing, login, name_in, staged
+from tenants import create, info, kafka_login, listing, login, name_in, staged
 
 LARGE = "v" * 100000
+HOUR_US = 3600e6
+MONITORING = pathlib.Path(__file__).resolve().parents[2] / "deploy/monitoring"
 
 
 def run(node, *args):
@@ -62,6 +66,107 @@ def test_load_is_attributed_to_the_tenant_in_any_shard():
         wait_for("the shard", lambda: series(owner, "tenant_shard") == {far: 1})
         wait_for_gauges(node, in_shard=1, staged_bytes=info(node, idle)["staged-bytes"])
         assert run(node, "status").count("tenants: 1 of 2, with") == 2
+
+
+def test_no_duration_is_negative_with_shards():
+    """HF.SPACE ends while the replies of its parts are being delivered, always if only its own shard is left."""
+    with Sharded(2, voters=1) as c:
+        node, far = c.named("a"), name_in(c, 1)
+        create(node, far)
+        node.call("CONFIG", "SET", "slowlog-log-slower-than", 0)
+        login(node, far).call("SET", "k", LARGE)
+        wait_for("the tenant", lambda: space_of(node)["largest-tenants"] == [[far.encode(), info(node, far)["bytes"]]])
+        assert space_of(node)["keys"] > len(LARGE)
+        c.named("a-1").kill()
+        wait_for("the outage", lambda: space_of(node)["refusals"])
+        for _ in range(20):
+            node.call("HF.SPACE")
+        durations = [entry[2] for entry in node.call("SLOWLOG", "GET", 128)]
+        assert len(durations) >= 20 and 0 <= min(durations) and max(durations) < HOUR_US, durations
+        for name, value in metrics_of(node).items():
+            assert not re.search("_(us|seconds)_sum", name) or 0 <= value < HOUR_US, name
+
+
+def space_of(node):
+    reply = node.call("HF.SPACE")
+    return {name.decode(): value for name, value in zip(reply[::2], reply[1::2])}
+
+
+def metrics_of(node):
+    return {name: float(value) for name, value in re.findall(r"(?m)^holdfast_(.*) (\S+)$", node.http("/metrics")[1])}
+
+
+def run_application(conn, kafka):
+    """A group with a member lags by 7 records, and one without by 5."""
+    for command in (("SET", "secret", LARGE), ("GET", "secret"), ("GET", "none"), ("SET", "brief", "v", "PX", 1),
+                    ("HF.TOPIC", "CREATE", "secret"), *[("HF.PRODUCE", "secret", "VALUE", "v")] * 8,
+                    ("HF.GROUP", "COMMIT", "secret", "secret", 0, 1), ("HF.GROUP", "COMMIT", "idle", "secret", 0, 3),
+                    ("HF.FETCH", "secret", 0, 0), ("SQL.EXEC", "CREATE TABLE secret(a)"),
+                    ("SQL.EXEC", "INSERT INTO secret VALUES (?)", LARGE), ("SQL.QUERY", "SELECT 1 FROM secret"),
+                    ("SQL.EXEC", "CALL hf_deploy('', 'return {secret = function() end}')"),
+                    ("SQL.EXEC", "CALL secret()"), ("EVAL", "return 1", 0), ("PUBLISH", "secret", "v"),
+                    ("HF.TIMER", "SET", "due", "IN", 1, "INCR", "fired"),
+                    ("HF.TIMER", "SET", "failing", "IN", 1, "INCR", "secret"), ("SUBSCRIBE", "secret")):
+        conn.call(*command)
+    assert kafka.ask(JOIN, 2, "secret", 60000, 60000, "", "consumer", [("range", b"")])[1] == 0
+
+
+# The metrics that describe only the root, with those that describe tenants instead.
+SUMMED = {"keyspace_keys": "tenants_keys", "sql_database_bytes": "tenants_sql_bytes",
+          "consumer_group_lag": "tenant_group_lag", "consumer_group_members": "tenant_active_group_lag"}
+COUNTERPARTS = SUMMED | dict.fromkeys(("keyspace_bytes", "space_table_bytes", "space_topic_bytes"), "tenant_bytes")
+KINDS = "keys", "topics", "tables"
+SAME = (*(f'space_used_bytes{{kind="{kind}"}}' for kind in KINDS), "consumer_groups", "topic_appended_records_total",
+        "topic_fetched_records_total", "keyspace_expired_total", "keyspace_hits_total", "timer_firings_total")
+
+
+def families(metrics):
+    """The metrics of data that are not 0, without those that depend on timing."""
+    names = {name.split("{")[0] for name, value in metrics.items() if value != 0}
+    return {name for name in names if not re.search("_sum$|_long|_idle|_slow|_reruns|_cache", name) and
+            re.match("consumer|function|kafka|keyspace|pubsub|script|space|sql|tenant|timer|topic", name)}
+
+
+def test_the_figures_of_a_tenant_match_those_of_the_root():
+    """Whatever the root's data makes visible, the same data in a tenant does too, but without its names (R671)."""
+    with Cluster(1).with_kafka() as plain, Cluster(1).with_kafka() as other:
+        root, node = plain.leader(), other.leader()
+        create(node, "shop")
+        run_application(root.conn(), Kafka(root.kafka_port))
+        run_application(login(node, "shop"), kafka_login(node, "shop"))
+        wait_for("the root", lambda: metrics_of(root).get('consumer_group_members{group="secret"}') == 1)
+        wait_for("the tenant", lambda: series(node, "tenant_active_group_lag") == {"shop": 7})
+        assert series(node, "tenant_group_lag") == {"shop": 12}
+
+        def match():
+            wanted, found = metrics_of(root), metrics_of(node)
+            missing = {COUNTERPARTS.get(name, name) for name in families(wanted)} - families(found)
+            if wrong := missing | {name for name in SAME if not 0 < wanted[name] == found[name]}:
+                raise ValueError(wrong)
+            return True
+        wait_for("the figures", match)
+        assert "secret" not in node.http("/metrics")[1]
+        # An alert or a panel that uses a figure of the root needs that of tenants too.
+        for path in MONITORING / "alerts.yml", MONITORING / "dashboard.json":
+            used = set(re.findall(r"holdfast_(\w+)", path.read_text()))
+            assert {SUMMED[name] for name in used & set(SUMMED)} <= used, path
+
+        wanted, found = (run(n, "status", "--json") for n in (root, node))
+        assert wanted["sql"]["database_bytes"] == found["sql"]["database_bytes"]
+        assert found["space"]["largest_tenants"] == [{"name": "shop", "bytes": found["tenants"]["bytes"]}]
+        assert all(wanted["space"][f"{kind}_bytes"] == found["space"][f"{kind}_bytes"] for kind in KINDS)
+        wanted, found = ({line.split(":")[0] for line in run(n, "status").splitlines()[2:]} for n in (root, node))
+        assert wanted - found == {"largest topics", "largest tables"} and "largest tenants" in found
+
+        node.call("ACL", "SETUSER", "ann", "on", ">pw", "allkeys", "+hf.space")
+        ann = node.conn()
+        ann.call("AUTH", "ann", "pw")
+        assert space_of(ann)["largest-tenants"] == [] and space_of(ann)["keys"] > len(LARGE)
+        login(node, "shop").call("HF.PRODUCE", "secret", "VALUE", "v")
+        wait_for("more lag", lambda: series(node, "tenant_group_lag") == {"shop": 14})
+        node.call("HF.TENANT", "DROP", "shop")
+        wait_for("no groups", lambda: node.counter("consumer_groups") == 0 and not series(node, "tenant_group_lag"))
+        wait_for("no data", lambda: [space_of(node)[kind] for kind in KINDS] == [0, 0, 0])
 
 
 def test_series_are_bounded_and_idle_tenants_are_not_read():

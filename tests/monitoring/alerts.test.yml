@@ -406,6 +406,12 @@ tests:
       - {series: 'holdfast_consumer_group_members{cluster="main", instance="b", group="steady"}', values: 1x60}
       - {series: 'holdfast_consumer_group_lag{cluster="main", instance="b", group="retired"}', values: 0+10x60}
       - {series: 'holdfast_consumer_group_members{cluster="main", instance="b", group="retired"}', values: 0x60}
+      - {series: 'holdfast_tenant_group_lag{cluster="main", instance="b", tenant="slow"}', values: 0+10x60}
+      - {series: 'holdfast_tenant_active_group_lag{cluster="main", instance="b", tenant="slow"}', values: 0+10x60}
+      - {series: 'holdfast_tenant_group_lag{cluster="main", instance="b", tenant="retired"}', values: 0+10x60}
+      - {series: 'holdfast_tenant_active_group_lag{cluster="main", instance="b", tenant="retired"}', values: 0x60}
+      - {series: 'holdfast_tenant_group_lag{cluster="main", instance="b", tenant="resumed"}', values: 900x25 900-10x35}
+      - {series: 'holdfast_tenant_active_group_lag{cluster="main", instance="b", tenant="resumed"}', values: 0x25 900-10x35}
       - {series: 'holdfast_segment_read_errors_total{cluster="main", instance="a"}', values: 0x40 1x20}
       - {series: 'holdfast_tier_errors_total{cluster="main", instance="a", operation="put"}', values: 0+1x60}
       - {series: 'holdfast_tier_errors_total{cluster="main", instance="b", operation="put"}', values: 0x40 1x20}
@@ -433,6 +439,13 @@ tests:
             exp_annotations:
               summary: The consumer group slow is falling behind
               description: Its consumers are stuck or too slow. `holdfast group` shows the lag of each partition.
+      - alertname: HoldfastTenantGroupFallsBehind
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: main, tenant: slow}
+            exp_annotations:
+              summary: A consumer group of the tenant slow is falling behind
+              description: Its consumers are stuck or too slow. `holdfast group --tenant slow` shows each group.
       - {alertname: HoldfastRecordsUnreadable, eval_time: 30m, exp_alerts: []}
       - alertname: HoldfastRecordsUnreadable
         eval_time: 45m

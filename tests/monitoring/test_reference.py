@@ -10,8 +10,9 @@ TOP = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(TOP / "tests/cluster"))
 import certificates  # noqa: E402
 from harness import Cluster, free_ports, run_tests, wait_for  # noqa: E402
+from kafka_clients import JOIN  # noqa: E402
 from kafka_wire import Kafka  # noqa: E402
-from tenants import create, login  # noqa: E402
+from tenants import create, kafka_login, login  # noqa: E402
 
 PAGE = TOP / "docs/reference/metrics.md"
 PRIVATE = {"tenant", "user", "database", "table", "function", "topic", "group"}
@@ -65,6 +66,7 @@ def use_every_feature(c):
     for conn in leader, tenant:
         conn.call("SQL.EXEC", "CALL hf_deploy('', 'return {f = function() end}')")
         conn.call("SQL.EXEC", "CALL f()")
+    kafka_login(leader, "shop").ask(JOIN, 2, "readers", 120000, 120000, "", "consumer", [("range", b"")])
     Kafka(leader.kafka_port).metadata("events")
     wait_for("a base", lambda: leader.info("archive")["archive_newest_index"] != "0")
     leader.call("SET", "k", "v")
@@ -72,7 +74,7 @@ def use_every_feature(c):
     os.rename(f"{c.dir}/archive", f"{c.dir}/unmounted")
     leader.call("SET", "k", "w")
     for series in ("archive_log_objects_total ", "archive_errors_total{", "consumer_group_lag{", "space_table_bytes{",
-                   "space_sql_database_bytes{", "tenant_bytes{"):
+                   "space_sql_database_bytes{", "tenant_bytes{", "tenant_active_group_lag{"):
         wait_for(series, lambda: any(f"\nholdfast_{series}" in node.http("/metrics")[1] for node in c.nodes))
 
     def is_sampled():

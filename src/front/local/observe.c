@@ -225,8 +225,8 @@ const struct hf_command hf_commands_observe[] = {
         .read = read_space,
         .doc = {.group = HF_GROUP_HOLDFAST,
                 .summary = "Returns a map of the bytes that keys, topics, tables and the journal use in one copy, the "
-                           "largest topics, tables and SQL databases that the user may read (ten by default), the "
-                           "reasons for which writes are refused, and the lost triggers.",
+                           "largest topics, tables, SQL databases and tenants that the user may read (ten by default), "
+                           "the reasons for which writes are refused, and the lost triggers.",
                 .since = "0.4.0",
                 .complexity = "O(N) for N topics and tables",
                 .args = "[count:integer]"},

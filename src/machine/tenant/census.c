@@ -60,6 +60,8 @@ static void add_sums(struct hf_census_sums *to, const struct hf_census_sums *fro
     to->bytes += sign * from->bytes;
     to->max_bytes += sign * from->max_bytes;
     to->n_near_limit += sign * from->n_near_limit;
+    to->key_bytes += sign * from->key_bytes;
+    to->sql_bytes += sign * from->sql_bytes;
     to->staged_bytes += sign * from->staged_bytes;
     to->garbage_bytes += sign * from->garbage_bytes;
 }
@@ -103,12 +105,16 @@ static void count(struct hf_census *c, struct hf_store *s, uint64_t realm)
         return;
     r = hf_calloc(1, sizeof *r);
     r->sums = (struct hf_census_sums){.n_realms = 1, .garbage_bytes = size.garbage_bytes};
-    if (state == HF_REALM_DEAD || !hf_slots_have(&c->slots, hf_realm_slot(realm)))
+    if (state == HF_REALM_DEAD || !hf_slots_have(&c->slots, hf_realm_slot(realm))) {
         r->sums.garbage_bytes += size.bytes;
-    else if (state == HF_REALM_HIDDEN)
-        r->sums.staged_bytes = size.bytes;
-    else
-        set_live(r, &size, &note);
+    } else {
+        r->sums.key_bytes = size.key_bytes;
+        r->sums.sql_bytes = size.charged[HF_CHARGE_PAGES];
+        if (state == HF_REALM_HIDDEN)
+            r->sums.staged_bytes = size.bytes;
+        else
+            set_live(r, &size, &note);
+    }
     hf_table_add(&c->realms, &r->link, realm);
     add_sums(&c->totals, &r->sums, 1);
     for (int i = 0; i < HF_CENSUS_ORDERS; i++)

@@ -12,6 +12,7 @@ struct hf_census_sums {
     uint64_t n_realms;
     uint64_t n_live, keys, bytes, max_bytes; /* of live realms in the shard's slots */
     uint64_t n_near_limit;                   /* of those: at 90 % of max_bytes, or with an eviction policy at 100 % */
+    uint64_t key_bytes, sql_bytes;           /* of those, and of hidden ones */
     uint64_t staged_bytes, garbage_bytes;
 };
 

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/series.h"
 #include "load/load.h"
+#include "quota/quota.h"
 #include "tenant/census.h"
 
 #define ROUND_MS   1000u
@@ -69,6 +70,16 @@ static void publish_series(struct hf_tenant_metrics *m)
     hf_stats_set_series(stats, "tenant_shard", "tenant", "Shard of the tenants in tenant_bytes", c.shard, c.n);
 }
 
+static void publish_space(struct hf_tenant_metrics *m, const struct hf_census_sums *all)
+{
+    struct hf_quota_tenants t = {.key_bytes = all->key_bytes, .sql_bytes = all->sql_bytes};
+
+    t.n_largest = hf_census_rank(m->census, HF_CENSUS_LARGEST, t.realms);
+    for (uint32_t i = 0; i < t.n_largest; i++)
+        t.bytes[i] = hf_census_of(m->census, t.realms[i]).bytes;
+    hf_quota_set_tenants(hf_replica_quota(m->server->node), &t);
+}
+
 static void publish(struct hf_tenant_metrics *m)
 {
     struct hf_census_sums all = hf_census_totals(m->census);
@@ -80,6 +91,7 @@ static void publish(struct hf_tenant_metrics *m)
         {"tenants_in_shard", "Tenants whose data is in this node's shard", all.n_live},
         {"tenants_keys", "Keys of the shard's tenants", all.keys},
         {"tenants_bytes", "Size of the keys, tables and topics of the shard's tenants", all.bytes},
+        {"tenants_sql_bytes", "Size of the SQL databases of the shard's tenants", all.sql_bytes},
         {"tenants_near_limit", "Tenants of the shard that use 90% of their size limit, or 100% with an eviction policy",
          all.n_near_limit},
         {"tenants_staged_bytes", "Size of the shard's unfinished imports of tenants", all.staged_bytes},
@@ -90,6 +102,7 @@ static void publish(struct hf_tenant_metrics *m)
     for (size_t i = 0; i < sizeof gauges / sizeof *gauges; i++)
         hf_gauge_set(hf_stats_gauge(m->server->stats, gauges[i].name, NULL, gauges[i].help), (int64_t)gauges[i].value);
     publish_series(m);
+    publish_space(m, &all);
 }
 
 static void wake_in(struct hf_tenant_metrics *m, uint64_t delay_ms)

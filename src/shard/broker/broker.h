@@ -41,6 +41,7 @@ struct hf_broker_parts {
     struct hf_dispatcher *dispatcher;
     struct hf_stats *stats;
     struct hf_router *router;
+    struct hf_rights *rights;
 };
 
 struct hf_broker *hf_broker_open(const struct hf_broker_parts *parts);

@@ -1,7 +1,11 @@
-/* lags.c: the leader's duty that reports the lag of the root's consumer groups. A group is measured again when it or
- * one of its topics has changed. It is polled while it reads a shard that does not report its changes (recent.h). */
+/* lags.c: the leader's duty that reports the lag of consumer groups. A group is measured again when it or one of its
+ * topics has changed. It is polled while it reads a shard that does not report its changes (recent.h).
+ *
+ * The groups of a tenant are added up, because a monitoring system must not receive the names that it has chosen
+ * (R671). All its partitions are in its own shard. */
 #include <stdckdint.h>
 
+#include "acl/tenants.h"
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/mem.h"
@@ -12,7 +16,9 @@
 #include "route/collect.h"
 #include "value/read.h"
 
-#define GROUPS_MAX        1000u /* with series of their own: those with the greatest lag */
+#define GROUPS_MAX        1000u             /* with series of their own: those with the greatest lag */
+#define TENANTS_MAX       1000u             /* likewise */
+#define ADDED_LAG_MAX     (INT64_MAX >> 24) /* of one group, so that the sum of a tenant cannot overflow */
 #define INTERVAL_MS       5000u
 #define POLL_MS_MAX       60000u
 #define POLL_MS_PER_GROUP 1u
@@ -26,18 +32,28 @@ struct reading {
 
 struct group {
     struct hf_slice name; /* after the readings */
+    uint64_t realm;
     int64_t members, lag;
     uint32_t position, n_readings;
     bool is_remote; /* it reads a partition of another shard */
     struct reading readings[];
 };
 
+/* The value of a realm in the agenda, while it has groups. */
+struct tenant {
+    uint64_t realm;
+    int64_t n_groups, n_active; /* an active group has members */
+    int64_t lag, active_lag;
+    uint32_t position;
+};
+
 struct hf_lags {
     struct hf_duty duty;
     const struct hf_broker_parts *parts;
     struct hf_recent *recent;
-    struct hf_heap groups;
+    struct hf_heap groups, tenants; /* the groups are those of the root */
     uint64_t n_remote;
+    int64_t n_in_tenants;
     bool is_changed; /* since the last report */
     int64_t reported_ms;
     struct hf_buf remote; /* of this round: (bytes group, bytes its offsets)... */
@@ -52,6 +68,41 @@ static bool lags_more(const void *left, const void *right)
 }
 
 static const struct hf_heap_order by_lag = {lags_more, offsetof(struct group, position)};
+
+static bool tenant_lags_more(const void *left, const void *right)
+{
+    const struct tenant *a = left, *b = right;
+
+    return a->lag != b->lag ? a->lag > b->lag : a->realm < b->realm;
+}
+
+static const struct hf_heap_order by_tenant_lag = {tenant_lags_more, offsetof(struct tenant, position)};
+
+static void report_tenants(struct hf_lags *l)
+{
+    uint32_t n = l->tenants.n < TENANTS_MAX ? l->tenants.n : TENANTS_MAX, n_all = 0, n_active = 0;
+    struct hf_sample *all = hf_calloc(2 * (size_t)n + 1, sizeof *all), *active = all + n;
+    struct tenant *first[TENANTS_MAX];
+
+    for (uint32_t i = 0; i < n; i++) {
+        const struct hf_rights_tenant *named;
+
+        first[i] = l->tenants.at[1];
+        hf_heap_remove(&l->tenants, &by_tenant_lag, first[i]);
+        named = hf_tenants_of_realm(l->parts->rights, first[i]->realm);
+        if (named != NULL)
+            all[n_all++] = (struct hf_sample){hf_tenants_name(named), first[i]->lag};
+        if (named != NULL && first[i]->n_active != 0)
+            active[n_active++] = (struct hf_sample){hf_tenants_name(named), first[i]->active_lag};
+    }
+    for (uint32_t i = 0; i < n; i++)
+        hf_heap_insert(&l->tenants, &by_tenant_lag, first[i]);
+    hf_stats_set_series(l->parts->stats, "tenant_group_lag", "tenant",
+                        "Sum of the lags of a tenant's consumer groups; leader only", all, n_all);
+    hf_stats_set_series(l->parts->stats, "tenant_active_group_lag", "tenant",
+                        "The part of tenant_group_lag from groups that have members", active, n_active);
+    hf_free(all);
+}
 
 static void report(struct hf_lags *l)
 {
@@ -74,28 +125,57 @@ static void report(struct hf_lags *l)
     }
     hf_stats_set_series(stats, "consumer_group_members", "group", "Members of a consumer group; leader only", samples,
                         n);
-    hf_gauge_set(hf_stats_gauge(stats, "consumer_groups", NULL, "Consumer groups; 0 except on the leader"),
-                 l->groups.n);
+    hf_gauge_set(hf_stats_gauge(stats, "consumer_groups", NULL,
+                                "Consumer groups, with those of tenants; 0 except on the leader"),
+                 l->groups.n + l->n_in_tenants);
     hf_free(samples);
+    report_tenants(l);
     l->is_changed = false;
     l->reported_ms = hf_duty_now_ms(&l->duty);
 }
 
 /* ---- visits -------------------------------------------------------------------------------------- */
 
+/* `sign` is 1 or -1. */
+static void add_to_tenant(struct hf_lags *l, const struct group *g, int64_t sign)
+{
+    struct hf_subject subject = {.realm = g->realm, .kind = HF_SUBJECT_REALM};
+    struct tenant *t = hf_agenda_get(l->duty.agenda, &subject).ptr;
+    int64_t lag = sign * (g->lag < ADDED_LAG_MAX ? g->lag : ADDED_LAG_MAX);
+
+    if (t == NULL)
+        t = hf_calloc(1, sizeof *t);
+    else
+        hf_heap_remove(&l->tenants, &by_tenant_lag, t);
+    t->realm = g->realm;
+    l->n_in_tenants += sign;
+    t->n_groups += sign;
+    t->lag += lag;
+    t->n_active += g->members != 0 ? sign : 0;
+    t->active_lag += g->members != 0 ? lag : 0;
+    hf_agenda_set(l->duty.agenda, &subject, (union hf_agenda_value){.ptr = t->n_groups != 0 ? t : NULL});
+    if (t->n_groups != 0)
+        hf_heap_insert(&l->tenants, &by_tenant_lag, t);
+    else
+        hf_free(t);
+}
+
 static void free_group(struct hf_lags *l, struct group *g)
 {
     for (struct reading *r = g->readings; r < g->readings + g->n_readings; r++)
         if (r->topic != NULL)
             hf_list_remove(r->topic, &r->in_topic);
-    hf_heap_remove(&l->groups, &by_lag, g);
+    if (g->realm != 0)
+        add_to_tenant(l, g, -1);
+    else
+        hf_heap_remove(&l->groups, &by_lag, g);
     l->n_remote -= g->is_remote;
     hf_free(g);
 }
 
 static void add_reading(struct hf_lags *l, struct group *g, struct hf_slice topic)
 {
-    struct hf_subject subject = {.kind = HF_SUBJECT_TOPIC, .name = topic};
+    struct hf_subject subject = {.realm = g->realm, .kind = HF_SUBJECT_TOPIC, .name = topic};
     union hf_agenda_value readings = hf_agenda_get(l->duty.agenda, &subject);
     struct reading *r = &g->readings[g->n_readings++];
 
@@ -107,27 +187,32 @@ static void add_reading(struct hf_lags *l, struct group *g, struct hf_slice topi
     hf_list_append(r->topic, &r->in_topic);
 }
 
-/* A remote group keeps `lag` until the other shards have replied. */
-static struct group *read_group(struct hf_lags *l, struct hf_slice name, struct hf_reader in, int64_t lag)
+/* A remote group keeps `lag` until the other shards have replied, and a tenant's group until its split has ended. */
+static struct group *read_group(struct hf_lags *l, const struct hf_subject *subject, struct hf_reader in, int64_t lag)
 {
+    struct hf_slice name = subject->name;
     int64_t members = hf_take_int(&in);
     uint32_t n = hf_take_array(&in);
     struct group *g = hf_calloc(1, sizeof *g + n * sizeof(struct reading) + name.len);
     struct hf_slice rest;
 
     g->name = hf_slice(memcpy(g->readings + n, name.ptr, name.len), name.len);
+    g->realm = subject->realm;
     g->members = members;
     while (g->n_readings < n)
         add_reading(l, g, hf_take_bulk(&in));
     rest = hf_take_value(&in);
-    g->is_remote = hf_reply_first_tag(rest) != HF_REPLY_INT;
-    g->lag = g->is_remote ? lag : hf_value_int(rest);
+    g->is_remote = hf_reply_first_tag(rest) != HF_REPLY_INT && g->realm == 0;
+    g->lag = hf_reply_first_tag(rest) == HF_REPLY_INT ? hf_value_int(rest) : lag;
     if (g->is_remote) {
         l->n_remote++;
         hf_buf_put_slice(&l->remote, name);
         hf_buf_put_slice(&l->remote, rest);
     }
-    hf_heap_insert(&l->groups, &by_lag, g);
+    if (g->realm != 0)
+        add_to_tenant(l, g, 1);
+    else
+        hf_heap_insert(&l->groups, &by_lag, g);
     return g;
 }
 
@@ -139,8 +224,9 @@ static void note_readers(struct hf_lags *l, const struct hf_subject *topic)
     if (readings == NULL)
         return;
     HF_LIST_EACH (struct reading, r, readings, in_topic) {
-        hf_agenda_note(l->duty.agenda, &(struct hf_subject){.kind = HF_SUBJECT_GROUP, .name = r->group->name},
-                       hf_duty_now_ms(&l->duty));
+        struct hf_subject group = {.realm = topic->realm, .kind = HF_SUBJECT_GROUP, .name = r->group->name};
+
+        hf_agenda_note(l->duty.agenda, &group, hf_duty_now_ms(&l->duty));
         r->topic = NULL;
     }
     hf_free(readings);
@@ -167,14 +253,15 @@ static void on_visited(void *data, const struct hf_subject *subject, struct hf_s
         union hf_agenda_value value = {0};
 
         if (result.len != 0)
-            value.ptr = read_group(l, subject->name, hf_reader(result), g != NULL ? g->lag : 0);
+            value.ptr = read_group(l, subject, hf_reader(result), g != NULL ? g->lag : 0);
         if (g != NULL)
             free_group(l, g);
         l->is_changed = true;
         hf_agenda_set(l->duty.agenda, subject, value);
     } else if (subject->kind == HF_SUBJECT_TOPIC) {
         note_readers(l, subject);
-        hf_recent_record(l->recent, subject->name);
+        if (subject->realm == 0)
+            hf_recent_record(l->recent, subject->name);
     }
 }
 
@@ -269,6 +356,8 @@ static void on_lead(struct hf_duty *duty, uint64_t term)
 
     (void)term;
     hf_heap_free(&l->groups);
+    hf_heap_free(&l->tenants);
+    l->n_in_tenants = 0;
     hf_buf_free(&l->remote);
     l->n_remote = 0;
     report(l);
@@ -282,7 +371,7 @@ static void on_lead(struct hf_duty *duty, uint64_t term)
 struct hf_lags *hf_lags_open(struct hf_broker *b)
 {
     static const struct hf_agenda_type type = {.name = "lags",
-                                               .realms = HF_AGENDA_ROOT,
+                                               .realms = HF_AGENDA_LIVE,
                                                .list = hf_group_list,
                                                .visit = hf_group_visit_lag,
                                                .on_visited = on_visited,

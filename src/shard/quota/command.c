@@ -76,7 +76,7 @@ static void put_refusals(const struct hf_quota *q, const struct usage *u, struct
     const struct database_list *full = &q->databases.known.full;
     bool is_root_refused = holders_disks_for(q, holders_root_bytes(q)).low != 0;
     const bool applies[] = {
-        [REASON_DISK] = q->disks.low != 0 || is_root_refused || u->tenants.n != 0,
+        [REASON_DISK] = q->disks.low != 0 || is_root_refused || u->refused.n != 0,
         [REASON_TOPICS_RESERVE] = q->disks.low == 0 && q->disks.topics != 0,
         [REASON_TABLES_RESERVE] = q->disks.low == 0 && q->disks.tables != 0,
         [REASON_TOPICS] = quota_are_topics_full(q),
@@ -92,8 +92,8 @@ static void put_refusals(const struct hf_quota *q, const struct usage *u, struct
     }
     if (is_root_refused && q->holders.is_divided)
         put_holder(to, ITEM_NONE, (struct hf_sample){hf_slice_str(""), (int64_t)holders_root_bytes(q)});
-    for (size_t i = 0; i < u->tenants.n; i++)
-        put_holder(to, ITEM_TENANT, u->tenants.at[i]);
+    for (size_t i = 0; i < u->refused.n; i++)
+        put_holder(to, ITEM_TENANT, u->refused.at[i]);
     for (const struct hf_sample *topic = u->topics.at; topic < u->topics.at + u->topics.n; topic++) {
         if (!quota_is_topic_full(q, topic_sizes_find(&q->topics, 0, topic->label)))
             continue;
@@ -154,6 +154,7 @@ static void put_summary(const struct hf_quota *q, const struct hf_rights_user *u
     put_sizes(to, ITEM_TOPIC, &u.topics);
     put_sizes(to, ITEM_TABLE, &u.tables);
     put_sizes(to, ITEM_DATABASE, &u.databases);
+    put_sizes(to, ITEM_TENANT, &u.tenants);
     put_refusals(q, &u, to);
     put_lost_triggers(lost, to);
     quota_free_usage(&u);
@@ -312,7 +313,7 @@ static void reply_sum(struct hf_dispatch_req *req, size_t count, struct sum *sum
     struct hf_reply *out = &req->reply;
 
     out->buf.len = 0;
-    hf_reply_map(out, TOTAL_NAMED_DATABASES + 7);
+    hf_reply_map(out, TOTAL_NAMED_DATABASES + 8);
     for (int i = 0; i < TOTAL_NAMED_DATABASES; i++)
         reply_number(out, names[i], sum->totals[i]);
     reply_largest(out, "largest-topics", &v, ITEM_TOPIC);
@@ -321,6 +322,7 @@ static void reply_sum(struct hf_dispatch_req *req, size_t count, struct sum *sum
     reply_number(out, "sql-databases", sum->totals[TOTAL_NAMED_DATABASES] + 1);
     reply_largest(out, "largest-sql-databases", &v, ITEM_DATABASE);
     reply_lost_triggers(out, &v);
+    reply_largest(out, "largest-tenants", &v, ITEM_TENANT);
     hf_buf_free(&sum->lines);
 }
 

@@ -146,8 +146,8 @@ struct usage {
     int64_t tables_free_bytes, database_free_bytes;
     uint64_t n_databases;
     uint64_t largest_topic_bytes; /* including its partitions in other shards */
-    struct ranking topics, tables, databases;
-    struct ranking tenants; /* that a low disk refuses */
+    struct ranking topics, tables, databases, tenants;
+    struct ranking refused; /* tenants that a low disk refuses */
 };
 
 /* Why something is refused. */
@@ -157,6 +157,7 @@ struct hf_quota {
     struct hf_quota_parts parts;
     struct hf_quota_limits limits;
     struct hf_quota_disks disks;
+    struct hf_quota_tenants tenants;
     bool is_active, is_stopped;
     uint64_t term; /* that this node leads; 0 = none */
     struct hf_timer timer;

@@ -185,6 +185,11 @@ void hf_quota_set_disks(struct hf_quota *q, struct hf_quota_disks disks)
     hf_dispatcher_wake_growing(q->parts.dispatcher);
 }
 
+void hf_quota_set_tenants(struct hf_quota *q, const struct hf_quota_tenants *tenants)
+{
+    q->tenants = *tenants;
+}
+
 static void activate(struct hf_quota *q)
 {
     q->is_active = true;

@@ -6,6 +6,7 @@
 
 #include "dispatch/dispatch.h"
 #include "route/route.h"
+#include "tenant/census.h"
 
 struct hf_quota;
 
@@ -40,13 +41,24 @@ struct hf_quota_disks {
     uint64_t free_bytes_min, keys_bytes; /* min-free-disk and disk-reserve-for-keys */
 };
 
+/* The tenants of this node's shard, as a census has found them. They count towards no limit. */
+struct hf_quota_tenants {
+    uint64_t key_bytes, sql_bytes;
+    uint32_t n_largest;
+    uint64_t realms[HF_CENSUS_RANKS], bytes[HF_CENSUS_RANKS];
+};
+
 /* It is inactive until the first hf_quota_set_limits. */
 struct hf_quota *hf_quota_open(const struct hf_quota_parts *parts);
 void hf_quota_set_limits(struct hf_quota *q, struct hf_quota_limits limits);
 void hf_quota_set_disks(struct hf_quota *q, struct hf_quota_disks disks);
-/* The sizes in this node's shard, including what the store has not committed. Topics count without the tier. */
+void hf_quota_set_tenants(struct hf_quota *q, const struct hf_quota_tenants *tenants);
+/* The sizes in this node's shard, including what the store has not committed. Topics count without the tier, and
+ * tables without those of tenants. */
 uint64_t hf_quota_topics_bytes(const struct hf_quota *q);
 uint64_t hf_quota_tables_bytes(const struct hf_quota *q);
+/* The keys and tables of tenants. The figure can be a second old. */
+uint64_t hf_quota_tenants_bytes(const struct hf_quota *q);
 /* led_term is 0 unless this node is the leader. */
 void hf_quota_on_role(void *data, uint64_t led_term);
 void hf_quota_on_setting(void *data, struct hf_slice name, struct hf_slice value);

@@ -1,5 +1,6 @@
 /* report.c: finds what uses the space, and shows it in the metrics and in errors. */
 #include "acl/acl.h"
+#include "acl/tenants.h"
 #include "apply/limit.h"
 #include "base/mem.h"
 #include "quota/internal.h"
@@ -95,6 +96,11 @@ uint64_t hf_quota_tables_bytes(const struct hf_quota *q)
     return (totals.default_pages + totals.named_pages) * HF_PAGE_SIZE;
 }
 
+uint64_t hf_quota_tenants_bytes(const struct hf_quota *q)
+{
+    return q->tenants.key_bytes + q->tenants.sql_bytes;
+}
+
 struct usage quota_gather(const struct hf_quota *q, const struct hf_rights_user *user, size_t n_max)
 {
     const struct database_list *databases = &q->databases.known.largest;
@@ -102,9 +108,9 @@ struct usage quota_gather(const struct hf_quota *q, const struct hf_rights_user 
     int64_t tables_bytes = (int64_t)hf_quota_tables_bytes(q);
     int64_t free_bytes = (int64_t)q->tables.known.free_bytes;
     struct usage u = {
-        .kinds = {{hf_slice_str("keys"), (int64_t)hf_state_size(q->parts.state).bytes},
+        .kinds = {{hf_slice_str("keys"), (int64_t)(hf_state_size(q->parts.state).bytes + q->tenants.key_bytes)},
                   {hf_slice_str("topics"), (int64_t)q->topics.bytes},
-                  {hf_slice_str("tables"), tables_bytes},
+                  {hf_slice_str("tables"), tables_bytes + (int64_t)q->tenants.sql_bytes},
                   {hf_slice_str("journal"), read_gauge(q, "journal_disk_bytes", "Bytes of the log's files")}},
         .tables_free_bytes = free_bytes < tables_bytes ? free_bytes : 0,
         .database_free_bytes = read_gauge(q, "store_reusable_bytes", HF_STORE_REUSABLE_HELP),
@@ -113,9 +119,17 @@ struct usage quota_gather(const struct hf_quota *q, const struct hf_rights_user 
         .n_databases = totals.n_named + 1,
         .databases = {.at = hf_calloc(n_max + 1, sizeof *u.databases.at), .n_max = n_max},
         .tenants = {.at = hf_calloc(n_max + 1, sizeof *u.tenants.at), .n_max = n_max},
+        .refused = {.at = hf_calloc(n_max + 1, sizeof *u.refused.at), .n_max = n_max},
     };
 
-    holders_rank_refused(q, &u.tenants);
+    holders_rank_refused(q, &u.refused);
+    for (uint32_t i = 0; i < q->tenants.n_largest; i++) {
+        const struct hf_rights_tenant *t = hf_tenants_of_realm(q->parts.rights, q->tenants.realms[i]);
+
+        if (t != NULL)
+            quota_rank(&u.tenants, (struct hf_sample){hf_tenants_name(t), (int64_t)q->tenants.bytes[i]}, user,
+                       ITEM_TENANT);
+    }
     u.largest_topic_bytes = topic_sizes_largest(&q->topics);
     topic_sizes_walk(&q->topics, false, rank_topic, &(struct topic_ranking){&u.topics, user});
     for (size_t i = 0; i < q->tables.known.n; i++)
@@ -138,11 +152,12 @@ void quota_free_usage(struct usage *u)
     hf_free(u->tables.at);
     hf_free(u->databases.at);
     hf_free(u->tenants.at);
+    hf_free(u->refused.at);
 }
 
 static uint64_t limited_table_bytes(const struct hf_quota *q, const struct usage *u)
 {
-    return (uint64_t)(u->kinds[KIND_TABLES].value - u->tables_free_bytes) + q->shards.n_pages * HF_PAGE_SIZE;
+    return hf_quota_tables_bytes(q) - (uint64_t)u->tables_free_bytes + q->shards.n_pages * HF_PAGE_SIZE;
 }
 
 bool quota_are_tables_full(const struct hf_quota *q, const struct usage *u)
@@ -194,6 +209,7 @@ static void update_summaries(struct hf_quota *q, const struct usage *u)
         put_largest(&text, "SQL database", &u->databases);
     else
         put_largest(&text, "table", &u->tables);
+    put_largest(&text, "tenant", &u->tenants);
     snprintf(q->usage[1], sizeof q->usage[1], "%.*s", (int)text.len, (const char *)text.data);
     hf_buf_free(&text);
 }
@@ -208,8 +224,8 @@ static void update_metrics(const struct hf_quota *q, const struct usage *u)
                                         {limits[1].label, (int64_t)(q->topics.bytes + q->shards.topics_bytes)},
                                         {limits[2].label, (int64_t)limited_table_bytes(q, u)}};
 
-    hf_stats_set_series(stats, "space_used_bytes", "kind", "Size of the keys, topics, tables and journal of this node",
-                        u->kinds, KINDS);
+    hf_stats_set_series(stats, "space_used_bytes", "kind",
+                        "Size of this node's keys, topics, tables and journal, with tenants", u->kinds, KINDS);
     hf_stats_set_series(stats, "space_topic_bytes", "topic", "Size of the ten largest topics, without the tier",
                         u->topics.at, u->topics.n);
     hf_stats_set_series(stats, "space_table_bytes", "table",

@@ -852,7 +852,7 @@ static void open_services(struct hf_replica *node)
         &(struct hf_router_parts){node->env, node->mesh, node->dispatcher, node->stats, &node->config.dispatch});
     node->distributor = hf_distributor_open(node->env, node->state, node->mesh, node->dispatcher, node->stats);
     node->broker = hf_broker_open(&(struct hf_broker_parts){node->env, node->consensus, node->state, node->proposer,
-                                                            node->dispatcher, node->stats, node->router});
+                                                            node->dispatcher, node->stats, node->router, node->rights});
     node->compactor = hf_compactor_open(node->broker);
     node->scheduler = hf_scheduler_open(node->broker, node->rights);
     node->evictor = hf_evictor_open(node->env, node->state, node->proposer, node->dispatcher, node->rights,
@@ -1183,6 +1183,11 @@ struct hf_operator *hf_replica_operator(struct hf_replica *node)
 struct hf_scrub *hf_replica_scrub(struct hf_replica *node)
 {
     return node->scrub;
+}
+
+struct hf_quota *hf_replica_quota(struct hf_replica *node)
+{
+    return node->quota;
 }
 
 struct hf_space *hf_replica_space(struct hf_replica *node)

@@ -95,6 +95,7 @@ struct hf_proposer *hf_replica_proposer(struct hf_replica *node);
 struct hf_snapshots *hf_replica_snapshots(struct hf_replica *node);
 struct hf_compaction *hf_replica_compaction(struct hf_replica *node);
 struct hf_space *hf_replica_space(struct hf_replica *node);
+struct hf_quota *hf_replica_quota(struct hf_replica *node);
 struct hf_integrity *hf_replica_integrity(struct hf_replica *node);
 struct hf_scrub *hf_replica_scrub(struct hf_replica *node);
 struct hf_operator *hf_replica_operator(struct hf_replica *node);

@@ -330,7 +330,7 @@ static void update_cluster(struct hf_space *space)
 static uint64_t data_bytes(const struct hf_space *space)
 {
     return hf_state_size(space->state).bytes + hf_quota_tables_bytes(space->quota) +
-           hf_quota_topics_bytes(space->quota);
+           hf_quota_tenants_bytes(space->quota) + hf_quota_topics_bytes(space->quota);
 }
 
 static void update_level(struct hf_space *space)
@@ -575,7 +575,7 @@ uint64_t hf_space_copy_bytes(const struct hf_space *space, struct hf_state *stat
 
     if (!space)
         return 0;
-    bytes = hf_state_size(state).bytes + hf_quota_tables_bytes(space->quota);
+    bytes = hf_state_size(state).bytes + hf_quota_tables_bytes(space->quota) + hf_quota_tenants_bytes(space->quota);
     return (bytes > file_bytes ? bytes : file_bytes) +
            (space->n_samples == 1 ? hf_quota_topics_bytes(space->quota) : 0);
 }

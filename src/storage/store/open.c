@@ -161,7 +161,7 @@ static void register_stats(struct hf_store *s, struct hf_stats *st)
     w->stats.wal_bytes = hf_stats_gauge(st, "store_wal_bytes", NULL, "Bytes in the WAL not yet checkpointed");
     w->stats.database_bytes = hf_stats_gauge(st, "store_database_bytes", NULL, "Size of the state database");
     s->stats.reusable_bytes = hf_stats_gauge(st, "store_reusable_bytes", NULL, HF_STORE_REUSABLE_HELP);
-    s->stats.keys = hf_stats_gauge(st, "keyspace_keys", NULL, "Number of keys");
+    s->stats.keys = hf_stats_gauge(st, "keyspace_keys", NULL, "Number of keys outside tenants");
     s->stats.over_budget = hf_stats_counter(st, HF_METRIC_OVER_BUDGET, NULL, HF_METRIC_OVER_BUDGET_HELP);
     s->stats.over_steps = hf_stats_counter(st, HF_METRIC_OVER_STEPS, NULL, HF_METRIC_OVER_STEPS_HELP);
     s->stats.steps = hf_stats_counter(st, HF_METRIC_STEPS, NULL, HF_METRIC_STEPS_HELP);

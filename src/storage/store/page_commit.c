@@ -17,8 +17,10 @@ void pages_init(struct hf_store *s, const char *vfs, struct hf_stats *stats)
 
     t->shared = hf_pages_new();
     t->vfs = vfs ? hf_strdup(vfs) : NULL;
-    t->stats.database_bytes = hf_stats_gauge(stats, "sql_database_bytes", NULL, "Size of all SQL databases");
-    t->stats.databases = hf_stats_gauge(stats, "sql_databases", NULL, "SQL databases, including `default`");
+    t->stats.database_bytes =
+        hf_stats_gauge(stats, "sql_database_bytes", NULL, "Size of the SQL databases outside tenants");
+    t->stats.databases =
+        hf_stats_gauge(stats, "sql_databases", NULL, "SQL databases outside tenants, including `default`");
     t->stats.lost_triggers =
         hf_stats_gauge(stats, "sql_lost_triggers", NULL, "Triggers that were lost when their table was rebuilt");
     t->stats.cache_bytes = hf_stats_gauge(stats, "sql_cache_bytes", NULL, "Memory of the pages of SQL databases");

@@ -62,6 +62,7 @@ void hf_space_print_summary(const redisReply *space)
     if (n_databases > 1)
         printf("SQL databases: %" PRIu64 "\n", n_databases);
     print_largest("SQL databases", hf_tool_field(space, "largest-sql-databases"));
+    print_largest("tenants", hf_tool_field(space, "largest-tenants"));
     for (size_t i = 0; i < hf_tool_count(refusals); i++)
         printf("warning: %s\n", (const char *)hf_tool_bytes(hf_tool_at(refusals, i)).ptr);
     if (hf_tool_count(refusals) == 0)
@@ -104,5 +105,5 @@ json_t *hf_space_json(const redisReply *space)
                        JSON("largest_tables", largest_json(space, "largest-tables")),
                        JSON("sql_databases", number_of(hf_tool_field(space, "sql-databases"))),
                        JSON("largest_sql_databases", largest_json(space, "largest-sql-databases")),
-                       JSON("refusals", list));
+                       JSON("largest_tenants", largest_json(space, "largest-tenants")), JSON("refusals", list));
 }

@@ -646,9 +646,14 @@ static uint64_t info_number(const struct survey *s, const char *name)
     return s->info ? hf_info_number(s->info, name) : 0;
 }
 
+static uint64_t sql_bytes(const struct survey *s)
+{
+    return info_number(s, "sql_database_bytes") + info_number(s, "tenants_sql_bytes");
+}
+
 static void print_sql(const struct survey *s)
 {
-    uint64_t bytes = info_number(s, "sql_database_bytes"), n_writes = info_number(s, "sql_write_queue");
+    uint64_t bytes = sql_bytes(s), n_writes = info_number(s, "sql_write_queue");
     char size[24];
 
     if (bytes == 0)
@@ -941,7 +946,7 @@ static json_t *add_json(json_t *json, const struct survey *s)
 {
     struct zones zones = read_zones(s);
     json_t *nodes = json_array(),
-           *sql = HF_JSON_OBJECT(JSON("database_bytes", info_number(s, "sql_database_bytes")),
+           *sql = HF_JSON_OBJECT(JSON("database_bytes", sql_bytes(s)),
                                  JSON("write_queue", info_number(s, "sql_write_queue")),
                                  JSON("write_transactions", info_number(s, "sql_write_transactions")));
 
