@@ -56,6 +56,7 @@ waitaof: 0 0 1
 hf.wait: 1
 info: everything
 config|get: *
+slowlog|get slowlog|len:
 config|set: notify-keyspace-events Kx
 command|info command|docs: get
 command|getkeys command|getkeysandflags: GET string

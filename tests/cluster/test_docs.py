@@ -41,6 +41,7 @@ def test_examples_for_topics():
 def test_examples_for_sql():
     up = "deploy/cluster up; until holdfast status | grep 'feature level [5-9]'; do sleep 0.05; done"
     check("use/sql.md", before=up, is_exact=True)
+    check("use/slow-queries.md", before=up, rewrite="--rewrite" in sys.argv)
     check("operate/import-csv.md", before=up, is_exact=True)
     check("use/sql-drivers.md", before=up, is_exact=True)
     check("use/sql-migrations.md", before=up.replace("[5-9]", "[7-9]"), is_exact=True)

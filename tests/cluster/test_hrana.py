@@ -102,7 +102,7 @@ def test_statements_posted_to_the_root_are_one_transaction():
     assert post("CREATE TABLE v0(id INTEGER PRIMARY KEY, up REFERENCES v0 DEFERRABLE INITIALLY DEFERRED)",
                 "INSERT INTO v0 VALUES(1, 1)") == [[], []]
     assert s.fetch("/", {"statements": ["UPDATE v0 SET up = 1 RETURNING id, up"]})[1] == [{"results": {
-        "columns": ["id", "up"], "rows": [[1, 1]], "rows_read": 1, "rows_written": 1, "query_duration_ms": 0}}]
+        "columns": ["id", "up"], "rows": [[1, 1]], "rows_written": 1}}]
     assert post("INSERT INTO v0 VALUES(2, 1)", "INSERT INTO v0 VALUES(1, 1)", "SELECT 1") == [
         [], "SQLITE_CONSTRAINT", None]
     assert post("INSERT INTO v0 VALUES(3, 1)", "INSERT INTO v0 VALUES(4, 99)") == (400, "SQLITE_CONSTRAINT")

@@ -46,6 +46,8 @@ def forms_of(words):
 
 def comparable(name, reply):
     """Omits revisions, times, UUIDs, and the order of elements, which differs between stores."""
+    if name in ("slowlog|get", "slowlog|len"):  # its entries depend on the load of the machine
+        return ""
     if isinstance(reply, (list, tuple, dict)):
         parts = reply.items() if isinstance(reply, dict) else reply
         if name == "sentinel|sentinels":  # it has a map for each other member; test_sentinel.py checks those

@@ -163,7 +163,7 @@ def test_other_ports_and_administration_are_refused():
         assert code_of(Page(node).login, "alice", password_of("alice")) == 403
         conn = certificates.SecureConn(port, "alice")
         assert conn.call("SET", "k", "v") == "OK" and node.call("DBSIZE") == 0
-        for line in ("MONITOR", "SYNC", "ACL LIST", "ACL LOG", "ACL SETUSER x", "SLOWLOG GET", "CLIENT PAUSE 1",
+        for line in ("MONITOR", "SYNC", "ACL LIST", "ACL LOG", "ACL SETUSER x", "SLOWLOG RESET", "CLIENT PAUSE 1",
                      "HF.NODE 1 INFO", "HF.TENANT LIST", "HF.MEMBER LIST", "MEMORY STATS",
                      "HF.READ eventual ACL USERS"):
             assert error_of(conn, *line.split()).startswith("NOPERM"), line
@@ -172,7 +172,7 @@ def test_other_ports_and_administration_are_refused():
         for inside in conn, admin:
             assert error_of(inside, "HF.READ", "eventual", "INFO", "nowait") and inside.call("INFO", "nowait") == b""
             assert "raft_state" not in repr(send_lines(inside, "MULTI", "INFO nowait", "EXEC"))
-        assert all(isinstance(reply, ReplyError) for reply in send_lines(conn, "MULTI", "SLOWLOG LEN", "EXEC")[1:])
+        assert all(isinstance(reply, ReplyError) for reply in send_lines(conn, "MULTI", "SLOWLOG RESET", "EXEC")[1:])
 
 
 def test_each_http_route_is_classified():

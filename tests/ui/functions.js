@@ -1,4 +1,4 @@
-/* The views of functions and of timers. */
+/* The views of statements, functions and timers. */
 import assert from 'node:assert/strict';
 import { browser, cluster, until, url_of } from './browser.js';
 
@@ -109,6 +109,29 @@ export async function refused_or_outdated_functions_and_timers_are_not_shown_as_
     await page.getByText('the page is off').waitFor();
     assert.equal(await page.locator('#view-functions table').count(), 0);
     await succeed(['SQL.DATABASE', 'DROP', 'guarded']);
+}
+
+export async function the_statements_of_all_nodes_are_shown_and_a_restricted_user_sees_its_own() {
+    const markup = `SELECT ? AS "${MARKUP}"`;
+
+    await succeed(
+        ['SQL.DATABASE', 'CREATE', 'slow'],
+        exec('slow', 'CREATE TABLE t(x)'),
+        ...[1, 2, 3].map((n) => exec('slow', `INSERT INTO t SELECT ${n} AS "${MARKUP}"`)),
+        ['ACL', 'SETUSER', 'viewer', 'reset', 'on', '>word', '+sql.query', '+sql.stats', '%R~{slow}:database'],
+    );
+    const page = await browser.open(url_of(await follower(), 'statements?database=slow'));
+    const row = table(page, 'Time by statement').getByRole('row').filter({ hasText: markup });
+
+    await row.waitFor();
+    const [calls, , , , rows, errors] = await row.getByRole('cell').allInnerTexts();
+
+    assert.deepEqual([calls, rows, errors], ['3', '3', '0']);
+    assert.equal(await page.locator('main img').count(), 0);
+    await log_in(page, 'viewer');
+    await page.getByText('the statements that you may see').waitFor();
+    assert.deepEqual(await names(page, 'Time by statement'), []);
+    await succeed(['SQL.DATABASE', 'DROP', 'slow']);
 }
 
 export async function the_timers_and_functions_of_a_tenant_are_paged_and_filtered() {

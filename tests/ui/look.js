@@ -18,6 +18,7 @@ const VIEWS = [
     'sql',
     `sql?table=${WIDE}`,
     'functions?database=wide&source=1',
+    'statements',
     'timers',
     'console',
 ];

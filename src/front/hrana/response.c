@@ -278,8 +278,7 @@ static void print_row(struct hf_hrana_printer *p)
         return;
     }
     if (is_form(p, HF_HRANA_STATEMENTS)) {
-        hf_buf_printf(p->out, "],\"rows_read\":%" PRIu64 ",\"rows_written\":%" PRId64 ",\"query_duration_ms\":0.0}}",
-                      at->result.row_count, at->result.changes);
+        hf_buf_printf(p->out, "],\"rows_written\":%" PRId64 "}}", at->result.changes);
         at->next = print_query;
         return;
     }

@@ -19,8 +19,8 @@ void hf_load_count(struct hf_load *load, const struct hf_rights_user *user, uint
 /* Call it once a second. */
 void hf_load_tick(struct hf_load *load);
 
-/* These write the replies to HF.TOP and HF.HOTKEYS. */
-void hf_load_reply_top(const struct hf_load *load, uint32_t n_max, struct hf_reply *out);
+/* These write the replies to HF.TOP, to which the caller appends n_more fields, and HF.HOTKEYS. */
+void hf_load_reply_top(const struct hf_load *load, uint32_t n_max, uint32_t n_more, struct hf_reply *out);
 void hf_load_reply_hot_keys(const struct hf_load *load, uint32_t n_max, struct hf_reply *out);
 /* Gets the tenants with the most run time, and returns their number. The names are valid until the next command. */
 uint32_t hf_load_busiest_tenants(const struct hf_load *load, struct hf_slice *names, uint32_t n_max);

@@ -147,9 +147,9 @@ static void reply_kind(const struct hf_load *load, int kind, uint32_t n_max, str
     hf_free(r);
 }
 
-void hf_load_reply_top(const struct hf_load *load, uint32_t n_max, struct hf_reply *out)
+void hf_load_reply_top(const struct hf_load *load, uint32_t n_max, uint32_t n_more, struct hf_reply *out)
 {
-    hf_reply_map(out, 1 + LOAD_KINDS);
+    hf_reply_map(out, 1 + LOAD_KINDS + n_more);
     reply_int(out, "seconds", (int64_t)seconds_of(load));
     for (int kind = 0; kind < LOAD_KINDS; kind++)
         reply_kind(load, kind, n_max, out);

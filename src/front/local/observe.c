@@ -213,6 +213,7 @@ const struct hf_command hf_commands_observe[] = {
                            "of the last minute, with their estimated reads, writes, bytes "
                            "and seconds of run time (busy) per second. Each list "
                            "has the first count names (default 10, at most 100) by requests, by bytes and by run time. "
+                           "The field sql has the statements of all databases, as in SQL.STATS. "
                            "NODES lists the nodes of all shards instead, beginning with this one.",
                 .since = "0.5.0",
                 .complexity = "O(N log N) for N counted names, a few hundred",

@@ -344,7 +344,8 @@ static void local_empty_array(struct hf_local_ctx *cx, const struct hf_args *arg
 
 struct slow_list {
     struct hf_reply *out;
-    int64_t left; /* < 0: all */
+    uint64_t realm; /* 0: all */
+    int64_t left;   /* < 0: all */
     uint32_t n;
 };
 
@@ -352,6 +353,8 @@ static bool show_slow(void *data, const struct hf_slow_command *c)
 {
     struct slow_list *list = data;
 
+    if (list->realm != 0 && c->realm != list->realm)
+        return true;
     if (list->left-- == 0)
         return false;
     list->n++;
@@ -371,7 +374,7 @@ static bool show_slow(void *data, const struct hf_slow_command *c)
 
 static void local_slowlog_get(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    struct slow_list list = {.out = out, .left = 10};
+    struct slow_list list = {.out = out, .realm = cx->client->realm, .left = 10};
     size_t mark;
 
     if (args->n > 3) {
@@ -387,7 +390,7 @@ static void local_slowlog_get(struct hf_local_ctx *cx, const struct hf_args *arg
 
 static void local_slowlog_len(struct hf_local_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    struct slow_list list = {.left = -1};
+    struct slow_list list = {.realm = cx->client->realm, .left = -1};
 
     (void)args;
     cx->ops->slow_commands(cx->ops->data, show_slow, &list);
@@ -555,7 +558,7 @@ static const struct hf_command slowlog_subcommands[] = {
     {
         .name = "slowlog|get",
         .arity = -2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OF_NODE,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OF_NODE | HF_CMD_TENANT,
         .local = local_slowlog_get,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns the latest commands that took longer than slowlog-log-slower-than microseconds.",
@@ -566,7 +569,7 @@ static const struct hf_command slowlog_subcommands[] = {
     {
         .name = "slowlog|len",
         .arity = 2,
-        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OF_NODE,
+        .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OF_NODE | HF_CMD_TENANT,
         .local = local_slowlog_len,
         .doc = {.group = HF_GROUP_SERVER,
                 .summary = "Returns the number of commands in the slow log.",

@@ -1190,6 +1190,7 @@ static void leave(struct hf_net_conn *c)
         hf_net_sync_leave(c);
     c->client.is_monitor = false;
     hf_net_monitor_update(c);
+    hf_net_slowlog_note_abandoned(c);
     hf_login_leave(&c->login);
     hf_notify_detach(&c->notify);
     hf_net_requests_drop(c);

@@ -184,6 +184,7 @@ struct hf_net_slowlog {
     uint32_t n_max, n;
     uint64_t next_id;
     struct hf_list entries; /* newest first */
+    struct hf_tally realms; /* their numbers of entries */
 };
 
 struct hf_net {
@@ -347,6 +348,8 @@ void hf_net_taken_end(struct hf_net_conn *c, bool has_arrived);
 void hf_net_slowlog_look(struct hf_net *net);
 /* Records a completed command if it was slow. */
 void hf_net_slowlog_note(struct hf_net_conn *c, const struct hf_args *words, uint64_t duration_us);
+/* Likewise for the first unanswered request of a client that leaves, if it is SQL. */
+void hf_net_slowlog_note_abandoned(struct hf_net_conn *c);
 void hf_net_slowlog_visit(struct hf_net *net, bool (*cb)(void *arg, const struct hf_slow_command *command), void *arg);
 void hf_net_slowlog_clear(struct hf_net *net);
 

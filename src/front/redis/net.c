@@ -154,7 +154,13 @@ static void local_hot_keys(void *data, uint32_t n_max, struct hf_reply *out)
 
 static void local_top(void *data, uint32_t n_max, struct hf_reply *out)
 {
-    hf_load_reply_top(net_of(data)->config.load, n_max, out);
+    const struct hf_local_ops *node = node_ops(data);
+
+    hf_load_reply_top(net_of(data)->config.load, n_max, node->top_sql != NULL, out);
+    if (node->top_sql != NULL) {
+        hf_reply_bulk_str(out, "sql");
+        node->top_sql(node->data, n_max, out);
+    }
 }
 
 static void local_forget_refused(void *data)

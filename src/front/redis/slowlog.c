@@ -2,6 +2,7 @@
  * connected. The duration is measured from request to reply, so it includes the time spent waiting for other nodes. */
 #include "redis/internal.h"
 
+#include "acl/tenants.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "command/local_ops.h"
@@ -14,6 +15,8 @@
 /* The setting may say more: each takes up to 4 KiB. */
 #define COMMANDS_MAX     100000u
 #define TEXT_BYTES_USUAL 512u
+/* The oldest entries, among which a full log chooses one to drop. */
+#define CANDIDATES 128u
 
 struct hf_net_slow {
     struct hf_slow_command shown; /* its words and texts follow in this block */
@@ -33,11 +36,28 @@ static void take_setting(void *data, const char *name, const char *value)
         log->n_max = (uint32_t)(n < (int64_t)COMMANDS_MAX ? n : (int64_t)COMMANDS_MAX);
 }
 
+/* A tenant must not displace the entries of one that has fewer, or those of the root. */
+static struct hf_net_slow *choose_dropped(const struct hf_net_slowlog *log)
+{
+    struct hf_net_slow *oldest = HF_LIST_LAST(struct hf_net_slow, &log->entries, in_log);
+    uint64_t n_own = hf_tally_of(&log->realms, HF_LIST_FIRST(struct hf_net_slow, &log->entries, in_log)->shown.realm);
+    struct hf_list_node *node = log->entries.last;
+
+    for (uint32_t i = 0; i < CANDIDATES && node != NULL; i++, node = node->prev) {
+        struct hf_net_slow *slow = HF_CONTAINER_OF(node, struct hf_net_slow, in_log);
+
+        if (hf_tally_of(&log->realms, slow->shown.realm) >= n_own)
+            return slow;
+    }
+    return oldest;
+}
+
 static void cut(struct hf_net_slowlog *log, uint32_t n_max)
 {
     for (; log->n > n_max; log->n--) {
-        struct hf_net_slow *gone = HF_LIST_LAST(struct hf_net_slow, &log->entries, in_log);
+        struct hf_net_slow *gone = choose_dropped(log);
 
+        hf_tally_add(&log->realms, gone->shown.realm, -1);
         hf_list_remove(&log->entries, &gone->in_log);
         hf_free(gone);
     }
@@ -52,6 +72,7 @@ void hf_net_slowlog_look(struct hf_net *net)
 void hf_net_slowlog_clear(struct hf_net *net)
 {
     cut(&net->slowlog, 0);
+    hf_tally_clear(&net->slowlog.realms);
 }
 
 static void put_word(struct hf_buf *out, const struct hf_args *words, uint32_t i, uint32_t first_secret)
@@ -106,6 +127,9 @@ static void add_entry(struct hf_net_conn *c, const struct hf_args *words, uint64
     slow->shown.address = hf_slice(p + (n ? end[n - 1] : 0), end[n] - (n ? end[n - 1] : 0));
     slow->shown.client_name = hf_slice(p + end[n], end[n + 1] - end[n]);
     hf_buf_free(&text);
+    if (c->login.user != NULL && c->login.user->tenant != NULL) /* it does not see the operators in its realm (R888) */
+        slow->shown.realm = c->client.realm;
+    hf_tally_add(&log->realms, slow->shown.realm, 1);
     hf_list_prepend(&log->entries, &slow->in_log);
     log->n++;
     cut(log, log->n_max);
@@ -127,6 +151,17 @@ void hf_net_slowlog_note(struct hf_net_conn *c, const struct hf_args *words, uin
         words = &info;
     add_entry(c, hf_net_show_statements(words, &statements) ? &statements : words, duration_us);
     hf_free(statements.at);
+}
+
+void hf_net_slowlog_note_abandoned(struct hf_net_conn *c)
+{
+    const struct hf_net_request *request = c->head;
+
+    while (request != NULL && (request->is_done || request->req.command == NULL))
+        request = request->next;
+    if (request != NULL && (request->req.command->flags & HF_CMD_SQL) && request->req.started_ns != 0)
+        hf_net_slowlog_note(c, &request->req.args,
+                            (c->net->env->boot_ns(c->net->env) - request->req.started_ns) / 1000);
 }
 
 void hf_net_slowlog_visit(struct hf_net *net, bool (*cb)(void *arg, const struct hf_slow_command *command), void *arg)

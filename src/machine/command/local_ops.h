@@ -14,6 +14,7 @@ struct hf_slow_command {
     uint64_t duration_us;
     struct hf_args words; /* long ones are truncated */
     struct hf_slice address, client_name;
+    uint64_t realm; /* of the tenant to which its user belongs; 0 = the root */
 };
 
 /* An entry of ACL LOG: one denial, or several equal ones. */
@@ -36,6 +37,8 @@ struct hf_local_ops {
     /* Visits the slow log, newest entry first, until cb returns false; and clears it. */
     void (*slow_commands)(void *data, bool (*cb)(void *arg, const struct hf_slow_command *command), void *arg);
     void (*forget_slow)(void *data);
+    /* Writes the field `sql` of HF.TOP. It may be NULL. */
+    void (*top_sql)(void *data, uint32_t n_max, struct hf_reply *out);
     /* Write the complete replies to HF.HISTORY, HF.HOTKEYS and HF.TOP. */
     void (*history)(void *data, uint32_t seconds, struct hf_reply *out);
     void (*hot_keys)(void *data, uint32_t n_max, struct hf_reply *out);

@@ -59,11 +59,12 @@ const struct hf_command hf_commands_sql_stats[] = {
         .read = read_stats,
         .visit = visit_stats,
         .slot = slot_of_stats,
-        HF_DOC(HF_GROUP_SQL, "0.7.0", "O(N log N) with N the number of functions", "[DATABASE name:string] [LEADER]",
-               "Returns one node's figures for a database: a map of node, leader (1 or 0), seconds (since its start or "
-               "CONFIG RESETSTAT) and functions. Each function that has run there and that the user may call has "
-               "a name, calls, refusals, errors and time-us. The node is normally that of the client. With LEADER, or "
-               "for another shard, it is the leader, which runs the calls of SQL.EXEC and of timers."),
+        HF_DOC(HF_GROUP_SQL, "0.7.0", "O(N log N) with N the number of statements and functions",
+               "[DATABASE name:string] [LEADER]",
+               "Returns one node's figures for a database: node, leader (1 or 0), seconds (since its start or CONFIG "
+               "RESETSTAT), statements, running, writers and functions. A restricted user sees only its own "
+               "statements, and the functions that it may call. The node is normally that of the client. With LEADER, "
+               "or for another shard, it is the leader, which runs all writes."),
     },
     {.name = NULL},
 };

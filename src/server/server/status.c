@@ -142,6 +142,16 @@ static void config_resetstat(void *data)
     hf_tables_mark_stats(hf_replica_tables(s->node));
 }
 
+static void top_sql(void *data, uint32_t n_max, struct hf_reply *out)
+{
+    struct hf_server *s = data;
+
+    if (s->node != NULL)
+        hf_tables_reply_top(hf_replica_tables(s->node), n_max, out);
+    else
+        hf_reply_map(out, 0);
+}
+
 static void history(void *data, uint32_t seconds, struct hf_reply *out)
 {
     hf_history_reply(((struct hf_server *)data)->history, seconds, out);
@@ -220,6 +230,7 @@ struct hf_local_ops hf_server_local_ops(struct hf_server *s)
                                  .config_get = hf_server_get_settings,
                                  .config_resetstat = config_resetstat,
                                  .history = history,
+                                 .top_sql = top_sql,
                                  .clients = other_clients,
                                  .auth = auth,
                                  .auth_required = auth_required,

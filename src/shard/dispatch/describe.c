@@ -12,6 +12,14 @@ void hf_lane_set_client(struct hf_lane *lane, const struct hf_client *client)
     lane->client = client;
 }
 
+/* A client can log in again during a transaction. */
+const struct hf_client *hf_lane_client(const struct hf_lane *lane, const struct hf_rights_user *user)
+{
+    const struct hf_client *c = lane != NULL && !lane->is_closed ? lane->client : NULL;
+
+    return c != NULL && user != NULL && hf_slice_eq(c->user, hf_rights_name(user)) ? c : NULL;
+}
+
 /* A tenant does not see the operators who have entered its realm (R888). */
 static bool may_see(const struct hf_dispatch_req *asker, const struct hf_rights_user *user)
 {
@@ -27,12 +35,12 @@ static bool may_see(const struct hf_dispatch_req *asker, const struct hf_rights_
 bool hf_lane_describe(const struct hf_lane *lane, const struct hf_rights_user *user,
                       const struct hf_dispatch_req *asker, struct hf_buf *out)
 {
-    const struct hf_client *c = lane != NULL && !lane->is_closed ? lane->client : NULL;
+    const struct hf_client *c = hf_lane_client(lane, user);
 
     if (!may_see(asker, user))
         return false;
     hf_buf_printf(out, "user=%.*s", (int)user->name_len, (const char *)user->name);
-    if (c != NULL && hf_slice_eq(c->user, hf_rights_name(user))) /* it can log in again during a transaction */
+    if (c != NULL)
         hf_buf_printf(out, " id=%" PRIu64 " addr=%s laddr=%s name=%s", c->id, c->addr, c->laddr,
                       c->name != NULL ? c->name : "");
     else if (lane != NULL && lane->is_remote)

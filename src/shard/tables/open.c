@@ -6,6 +6,7 @@
  * after each request, so it is here only if a request has run on the writer for another reason. */
 #include "base/log.h"
 #include "dispatch/describe.h"
+#include "tables/call_stats.h"
 #include "tables/writer.h"
 
 #include <inttypes.h>
@@ -47,6 +48,33 @@ void hf_open_describe(const struct hf_sql_writer *s, const struct hf_write *w, s
     hf_buf_printf(out, ", which began %" PRIu64 " ms ago: ", hf_sql_writer_now_ms(s) - holder.began_ms);
     if (!hf_lane_describe(holder.has_left ? NULL : holder.lane, holder.owner, w->req, out))
         out->len = start;
+}
+
+/* The writer is free while earlier writes only await their commits. */
+void hf_open_list(const struct hf_sql_writer *s, struct hf_buf *out)
+{
+    const struct hf_open_transaction *open = &s->open;
+    const struct hf_write *running = NULL;
+    struct hf_activity a = {.realm = s->realm.id, .database = s->shown, .state = "running"};
+
+    a.is_running = s->job.engine != NULL && hf_engine_look(s->job.engine, &a.statement);
+    HF_LIST_EACH (const struct hf_write, w, &s->writes, in_writes) {
+        if (w->stage == HF_WRITE_RUNNING && running == NULL && (!a.is_running || a.statement.request == &w->request))
+            running = w;
+        else
+            a.n_waiting += running != NULL || w->stage == HF_WRITE_WAITING;
+    }
+    if (running != NULL ? running->req == NULL : open->lane == NULL)
+        return;
+    /* Otherwise the engine's last statement may be that of another user. */
+    if (!a.is_running && (!open->is_idle || open->is_lock))
+        a.statement.len = 0;
+    a.user = running != NULL ? running->req->user : open->owner;
+    a.lane = running != NULL ? running->req->lane : open->has_left ? NULL : open->lane;
+    a.held_ns = (open->lane != NULL ? open->began_ms : s->running_since_ms) * 1000000;
+    if (open->is_idle)
+        a.state = "idle in transaction";
+    hf_buf_put(out, &a, sizeof a);
 }
 
 /* All earlier writes are applied, so the current pages are those that it has read, unless they were replaced. It keeps

@@ -62,6 +62,14 @@ static bool should_stop(void *data)
            atomic_load_explicit(job->running->is_canceled, memory_order_relaxed);
 }
 
+static void on_statement(void *data, const struct hf_engine_statement *statement, uint64_t elapsed_ns, uint64_t rows,
+                         bool has_failed)
+{
+    const struct hf_read_job *job = data;
+
+    hf_call_stats_note_statement(&job->running->calls, statement, elapsed_ns, rows, has_failed);
+}
+
 static void on_call(void *data, struct hf_slice function, enum hf_call_outcome outcome, uint64_t elapsed_us)
 {
     const struct hf_read_job *job = data;
@@ -114,6 +122,8 @@ static enum hf_query_end run_query(struct hf_read_job *job, struct hf_query *q, 
                                             .after_transaction = job->continued ? &latest : NULL,
                                             .should_stop = should_stop,
                                             .on_call = on_call,
+                                            .on_statement = on_statement,
+                                            .request = q->req,
                                             .interpret = job->level >= HF_LEVEL_FUNCTIONS ? hf_script_interpret : NULL,
                                             .user_name = q->user_name,
                                             .data = job};

@@ -25,14 +25,14 @@ struct hf_query {
     void *owner; /* equal for the queries of one lane, which are adjacent */
     const atomic_bool *is_canceled;
     struct hf_sql_rights rights;
-    struct hf_slice user_name;
+    struct hf_slice user_name, database;
     uint64_t user;  /* hf_tables_user_of */
     bool may_check; /* hf_tables_may_check */
     /* out */
     enum hf_query_end end;
     struct hf_reply reply;
     struct hf_buf resumed; /* with NEEDS_WRITER in a deferred transaction: the pipeline with its reads */
-    struct hf_buf calls;   /* from hf_call_stats_note */
+    struct hf_buf calls;   /* from hf_call_stats_lend */
     enum hf_engine_pragma pragma;
     uint64_t duration_ns;
 };

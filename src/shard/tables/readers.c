@@ -102,7 +102,7 @@ struct reader {
     struct hf_sql_connection *connection;
     enum query_tier tier;
     uint32_t database; /* key_of its name */
-    uint64_t started_ms;
+    uint64_t started_ms, finished_ns;
     uint64_t number; /* of its job, in the order of their starts */
     bool is_busy;
     bool is_overdue; /* its query must yield, and then fails */
@@ -663,12 +663,21 @@ static bool admit_opener(struct reader *reader, const struct hf_query *q)
     return true;
 }
 
+static void count_calls(const struct reader *reader, const struct hf_query *q, bool has_failed)
+{
+    hf_call_stats_count(reader->r->config.call_stats,
+                        &(struct hf_call_database){reader->work.realm, q->database, reader->work.snapshot->file},
+                        q->req, hf_buf_slice(&q->calls), reader->finished_ns, has_failed);
+}
+
 /* Ends the first request of the query's line. Returns false if that has to run again instead. */
 static bool deliver(struct reader *reader, struct hf_query *q)
 {
     struct hf_readers *r = reader->r;
     struct line *line = q->owner;
 
+    if (q->end == HF_QUERY_STOPPED && (reader->is_overdue || !hf_dispatch_wants_sql_read(q->req)))
+        count_calls(reader, q, true);
     if (q->end == HF_QUERY_STOPPED && reader->is_overdue) {
         refuse_first(r, line,
                      "OVERLOADED the statements of the request together exceeded sql-statement-timeout while another "
@@ -694,11 +703,8 @@ static bool deliver(struct reader *reader, struct hf_query *q)
     if (q == reader->work.opener && !admit_opener(reader, q))
         return true;
     hf_histogram_record(r->duration_us, q->duration_ns / 1000);
-    if (q->end == HF_QUERY_DONE && q->calls.len != 0)
-        hf_call_stats_count(
-            r->config.call_stats,
-            (struct hf_call_database){reader->work.realm, database_of(q->req), reader->work.snapshot->file},
-            hf_buf_slice(&q->calls), false);
+    if (q->end == HF_QUERY_DONE)
+        count_calls(reader, q, false);
     hf_payer_take_over(hf_lane_payer(q->req->lane), q->reply.buf.data);
     q->req->reply = q->reply;
     q->req->index = reader->work.snapshot->index;
@@ -724,7 +730,7 @@ static struct hf_query *finish_line(struct reader *reader, struct hf_query *q)
         hf_rights_release_sql(&q->rights);
         hf_reply_free(&q->reply);
         hf_buf_free(&q->resumed);
-        hf_buf_free(&q->calls);
+        hf_call_stats_return(r->config.call_stats, &q->calls);
     }
     if (is_stopped && atomic_load(&line->is_canceled))
         hf_counter_add(r->canceled_total, 1);
@@ -774,6 +780,7 @@ static void finish_job(struct reader *reader)
     if (reader->transaction != NULL)
         reader->transaction->is_running = false;
     return_unserved(reader);
+    reader->finished_ns = r->env->boot_ns(r->env);
     for (struct hf_query *q = reader->queries; q < reader->queries + work->n;)
         q = finish_line(reader, q);
     if (reader->tier != TIER_SHORT) /* a SHORT job serves many users */
@@ -844,13 +851,17 @@ static struct reader *find_idle(struct hf_readers *r, bool is_quick)
 
 static void add_query(struct reader *reader, struct line *line, struct hf_dispatch_req *req)
 {
+    struct hf_slice database = database_of(req);
+
     reader->queries[reader->work.n++] = (struct hf_query){.req = req,
                                                           .owner = line,
                                                           .user = line->user,
                                                           .user_name = user_name_of(req),
+                                                          .database = database,
                                                           .may_check = hf_tables_may_check(req),
                                                           .is_canceled = &line->is_canceled,
-                                                          .rights = hf_rights_hold_sql(req->user, database_of(req))};
+                                                          .calls = hf_call_stats_lend(reader->r->config.call_stats),
+                                                          .rights = hf_rights_hold_sql(req->user, database)};
 }
 
 /* Reports whether the first request of a queued line may run at the snapshot. If not, the line may have been freed. */
@@ -1190,6 +1201,25 @@ void hf_readers_leave(struct hf_readers *r, const struct hf_lane *lane)
         next = t->next;
         if ((t->is_deferred || t->is_adopted) && t->lane == lane && !t->is_running)
             end_transaction(r, t);
+    }
+}
+
+void hf_readers_list(const struct hf_readers *r, struct hf_buf *out)
+{
+    for (uint32_t i = 0; i < 2 * HF_SQL_READERS_MAX; i++) {
+        const struct reader *reader = (i % 2 == 0 ? r->quick : r->slow)[i / 2];
+        const struct hf_dispatch_req *req;
+        struct hf_activity a = {.is_running = true};
+
+        if (reader == NULL || !reader->is_busy || !hf_engine_look(reader->work.engine, &a.statement))
+            continue;
+        req = a.statement.request;
+        a.realm = reader->work.realm;
+        a.database = reader->work.database;
+        a.user = req->user;
+        a.lane = req->lane;
+        a.held_ns = a.statement.start_ns;
+        hf_buf_put(out, &a, sizeof a);
     }
 }
 

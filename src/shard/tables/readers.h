@@ -38,6 +38,8 @@ struct hf_readers *hf_readers_open(const struct hf_readers_config *config);
 /* For hf_dispatch_sql.read and hf_dispatch_sql.leave. */
 void hf_readers_read(struct hf_readers *r, struct hf_dispatch_req *req);
 void hf_readers_leave(struct hf_readers *r, const struct hf_lane *lane);
+/* Appends a struct hf_activity for each running statement. */
+void hf_readers_list(const struct hf_readers *r, struct hf_buf *out);
 /* Call it when the state may have been suspended. If so, running queries and open transactions return no further
  * results from this node, even after its repair (R70). */
 void hf_readers_check_state(struct hf_readers *r);

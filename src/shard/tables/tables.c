@@ -62,6 +62,15 @@ static void on_forward(void *data, struct hf_dispatch_req *req)
     hf_readers_forward(((struct hf_tables *)data)->readers, req);
 }
 
+static void list_activities(void *data, struct hf_buf *out)
+{
+    const struct hf_tables *t = data;
+
+    hf_readers_list(t->readers, out);
+    HF_LIST_EACH (const struct hf_sql_writer, s, &t->writers->active, in_all)
+        hf_open_list(s, out);
+}
+
 void hf_tables_setup(void)
 {
     if (!hf_engine_enable_preemption())
@@ -75,7 +84,7 @@ struct hf_tables *hf_tables_open(const struct hf_tables_parts *parts, const stru
 
     t->limits = limits->statement_ms != 0 ? *limits : HF_SQL_LIMITS_DEFAULT;
     t->versions = hf_versions_open(parts->env, parts->consensus);
-    t->call_stats = hf_call_stats_open(parts);
+    t->call_stats = hf_call_stats_open(parts, list_activities, t);
     t->readers = hf_readers_open(&(struct hf_readers_config){.env = parts->env,
                                                              .state = parts->state,
                                                              .proposer = parts->proposer,
@@ -115,6 +124,11 @@ void hf_tables_mark_stats(struct hf_tables *t)
 void hf_tables_measure(const struct hf_tables *t)
 {
     hf_call_stats_measure(t->call_stats);
+}
+
+void hf_tables_reply_top(const struct hf_tables *t, uint32_t n_max, struct hf_reply *out)
+{
+    hf_call_stats_reply_top(t->call_stats, n_max, out);
 }
 
 void hf_tables_on_role(void *data, uint64_t led_term)

@@ -14,7 +14,7 @@
  *   nested.c      statements inside MULTI, HF.TXN, HF.ONCE and HF.FENCED
  *   versions.c    the check of a new schema by the member with the oldest SQLite
  *   index_faults.c  the report of duplicates, and of indexes that cannot be rebuilt
- *   call_stats.c  the figures of functions
+ *   call_stats.c  the figures of functions and statements
  *   connection.c  the account of an engine's memory
  *   readers.c     requests that only read, on any node
  *   read_job.c    the work of their threads
@@ -50,9 +50,11 @@ void hf_tables_setup(void);
 struct hf_tables *hf_tables_open(const struct hf_tables_parts *parts, const struct hf_sql_limits *limits);
 /* Takes effect from the next request on. */
 void hf_tables_set_limits(struct hf_tables *t, const struct hf_sql_limits *limits);
-/* For the figures of functions: implements CONFIG RESETSTAT, and updates the metrics. */
+/* For the figures of calls: implements CONFIG RESETSTAT, and updates the metrics. */
 void hf_tables_mark_stats(struct hf_tables *t);
 void hf_tables_measure(const struct hf_tables *t);
+/* Writes the field `sql` of HF.TOP, with at most n_max rows in each list. */
+void hf_tables_reply_top(const struct hf_tables *t, uint32_t n_max, struct hf_reply *out);
 
 /* The functions below accept NULL, except for hf_tables_on_role and hf_tables_on_setting. */
 

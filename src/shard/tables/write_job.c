@@ -359,6 +359,14 @@ static bool put_command(void *data, const struct hf_slice *words, size_t n, stru
     return hf_sql_put_command(job->level, words, n, out, error);
 }
 
+static void on_statement(void *data, const struct hf_engine_statement *statement, uint64_t elapsed_ns, uint64_t rows,
+                         bool has_failed)
+{
+    const struct hf_write_job *job = data;
+
+    hf_call_stats_note_statement(&job->running->result.calls, statement, elapsed_ns, rows, has_failed);
+}
+
 static void on_call(void *data, struct hf_slice function, enum hf_call_outcome outcome, uint64_t elapsed_us)
 {
     const struct hf_write_job *job = data;
@@ -384,6 +392,7 @@ void hf_write_job_run(struct hf_write_job *job)
                                       .should_stop = should_stop,
                                       .command = put_command,
                                       .on_call = on_call,
+                                      .on_statement = on_statement,
                                       .interpret = job->level >= HF_LEVEL_FUNCTIONS ? hf_script_interpret : NULL,
                                       .data = job};
     uint64_t held_bytes = 0, start_ns = job->env->boot_ns(job->env);
@@ -416,6 +425,7 @@ void hf_write_job_run(struct hf_write_job *job)
         struct hf_write_result *result = &request->result;
         uint64_t end_ns;
 
+        caller.request = request;
         caller.rights = request->rights;
         caller.user = job->last_user = request->user;
         caller.user_name = request->sender.user.len != 0 ? request->sender.user : hf_slice_str("default");

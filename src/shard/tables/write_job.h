@@ -46,7 +46,7 @@ struct hf_write_result {
     bool needs_vacuum;               /* a step of VACUUM must follow before the client is answered */
     bool is_lagging;                 /* that step should precede other writes */
     bool has_other_statements;       /* the request is not just VACUUM */
-    struct hf_buf calls;             /* from hf_call_stats_note */
+    struct hf_buf calls;             /* from hf_call_stats_lend */
     enum hf_engine_pragma pragma;
     uint64_t duration_ns;
 };

@@ -105,7 +105,7 @@ static void drop_result(struct hf_sql_writer *s, struct hf_write *w)
     hf_plan_free(&w->request.result.plan);
     hf_reply_free(&w->request.result.reply);
     hf_buf_free(&w->request.result.schemas);
-    hf_buf_free(&w->request.result.calls);
+    hf_call_stats_return(s->all->call_stats, &w->request.result.calls);
     w->request.result = (struct hf_write_result){0};
 }
 
@@ -159,10 +159,12 @@ static void pass_turn(struct hf_sql_writer *s)
 /* The statements of the write will not run again. */
 static void count_calls(const struct hf_sql_writer *s, const struct hf_write *w, bool has_failed)
 {
+    struct hf_env *env = s->all->parts.env;
+
     if (w->request.result.calls.len != 0)
         hf_call_stats_count(s->all->call_stats,
-                            (struct hf_call_database){s->realm.id, s->shown, w->request.sender.database.file},
-                            hf_buf_slice(&w->request.result.calls), has_failed);
+                            &(struct hf_call_database){s->realm.id, s->shown, w->request.sender.database.file}, w->req,
+                            hf_buf_slice(&w->request.result.calls), env->boot_ns(env), has_failed);
 }
 
 void hf_sql_writer_answer(struct hf_sql_writer *s, struct hf_write *w, uint64_t index)
@@ -713,6 +715,8 @@ static void add_request(struct hf_sql_writer *s, struct hf_write *w)
     request->may_check = hf_tables_may_check(w->req);
     request->may_see_all = hf_dispatch_may_see_all(w->req);
     request->migration = hf_migration_of(migrations_of(s), w->req->user, hf_propose_clock_ms(s->all->parts.proposer));
+    if (request->result.calls.data == NULL) /* an earlier job may not have reached it */
+        request->result.calls = hf_call_stats_lend(s->all->call_stats);
     w->user_era = user_era(w);
     w->stage = HF_WRITE_RUNNING;
     s->job.requests[s->job.n++] = request;

@@ -334,6 +334,8 @@ void hf_open_on_answered(struct hf_sql_writer *s, const struct hf_write *w);
 void hf_open_end(struct hf_sql_writer *s);
 /* Appends who keeps `w` waiting, if its user may know that. */
 void hf_open_describe(const struct hf_sql_writer *s, const struct hf_write *w, struct hf_buf *out);
+/* Appends a struct hf_activity if a request or a transaction holds the writer. */
+void hf_open_list(const struct hf_sql_writer *s, struct hf_buf *out);
 /* Returns the message for a transaction that a time limit has ended recently, or NULL. */
 const char *hf_open_timeout(const struct hf_sql_writer *s, const struct hf_sql_stream *stream);
 void hf_open_check_time(struct hf_sql_writer *s, uint64_t now_ms);

@@ -7,6 +7,7 @@
 #include "engine/memory.h"
 #include "engine/patch_internal.h"
 #include "engine/reads.h"
+#include "engine/shape.h"
 #include "engine/statement.h"
 #include "engine/vfs.h"
 #include "pipeline/summary.h"
@@ -44,6 +45,7 @@ struct hf_engine {
     uint64_t library; /* hf_computed_library */
     struct indexes indexes;
     struct patch patch;
+    struct shown_statement shown;
 
     /* The connection; db is NULL while there is none. */
     sqlite3 *db;

@@ -26,7 +26,7 @@ struct hf_engine_config {
     const char *temp_dir; /* an existing directory; copied. A file is unlinked as soon as it is created */
     uint64_t node_bytes;  /* large requests fail before the process's heap reaches this size; 0 = no limit */
     /* These are called on the engine's thread. */
-    uint64_t (*monotonic_ns)(void *data); /* NULL: calls take no time */
+    uint64_t (*monotonic_ns)(void *data); /* NULL: calls and statements take no time */
     uint64_t (*monotonic_ms)(void *data); /* NULL: statements have no time limit */
     uint64_t (*wall_ms)(void *data);      /* for `now`, unless the caller has a time */
     void *data;
@@ -72,6 +72,17 @@ enum hf_engine_migration {
     HF_ENGINE_MIGRATES,    /* it always keeps them */
 };
 
+#define HF_ENGINE_SHAPE_BYTES 1024u
+
+/* A statement of a request. Those that a function runs are parts of its CALL. */
+struct hf_engine_statement {
+    const void *request; /* of the caller */
+    uint64_t start_ns;
+    uint64_t hash; /* of the text */
+    size_t len;
+    uint8_t text[HF_ENGINE_SHAPE_BYTES]; /* without literals */
+};
+
 /* The user and the conditions of a pipeline. The callbacks are called on the engine's thread and may be NULL. */
 struct hf_engine_caller {
     struct hf_sql_limits limits;
@@ -105,6 +116,10 @@ struct hf_engine_caller {
     /* Follows each call of a function that exists, unless its run was stopped or needs the writer. The name is folded.
      */
     void (*on_call)(void *data, struct hf_slice function, enum hf_call_outcome outcome, uint64_t elapsed_us);
+    /* Follows each statement. `rows` were returned or changed. */
+    void (*on_statement)(void *data, const struct hf_engine_statement *statement, uint64_t elapsed_ns, uint64_t rows,
+                         bool has_failed);
+    const void *request;
     void *data;
 };
 
@@ -124,6 +139,10 @@ enum hf_engine_status {
  * A transaction that stays open is HF_SQL_OPEN_READ on a reader, and HF_SQL_OPEN_WRITE on the writer. */
 enum hf_engine_status hf_engine_run(struct hf_engine *e, const struct hf_pipeline *pipeline,
                                     const struct hf_engine_caller *caller, struct hf_buf *results);
+
+/* Copies the last statement of a caller with on_statement, and reports whether it is still running. Any thread, even
+ * during a run. It does not wait, so the text is empty while a statement is just beginning. */
+bool hf_engine_look(struct hf_engine *e, struct hf_engine_statement *out);
 
 enum hf_engine_pragma {
     HF_ENGINE_NO_PRAGMA,

@@ -201,6 +201,26 @@ static int put_row(struct run *r, sqlite3_stmt *stmt)
 
 /* ---- one statement ----------------------------------------------------------------------------------- */
 
+/* The lock is only ever held for a copy by another thread. */
+static void show(struct hf_engine *e, struct statement *s, struct hf_slice sql)
+{
+    struct shown_statement *shown = &e->shown;
+
+    if (!s->is_unshown)
+        return;
+    s->is_unshown = false;
+    while (atomic_exchange_explicit(&shown->is_locked, true, memory_order_acquire))
+        continue;
+    if (s->is_cached)
+        statement_shape(&e->cache, &shown->is);
+    else
+        shape_make(&shown->is, sql);
+    shown->is.request = e->caller.request;
+    shown->is.start_ns = s->start_ns;
+    atomic_store_explicit(&shown->is_running, true, memory_order_relaxed);
+    atomic_store_explicit(&shown->is_locked, false, memory_order_release);
+}
+
 static int compile_alter(struct run *r, struct statement *s)
 {
     int rc = alter_compile(r->e, &s->alter, &s->stmt);
@@ -226,6 +246,7 @@ static int compile(struct run *r, struct statement *s)
 
     s->stmt = uses_cache ? statement_find(&e->cache, whole) : NULL;
     s->is_cached = s->stmt != NULL;
+    show(e, s, whole);
     if (s->is_cached)
         return SQLITE_OK;
     if (whole.len > INT_MAX)
@@ -735,7 +756,8 @@ static void run_statement(struct run *r, struct statement *s)
     int rc = e->db == NULL ? connection_enter(e) : SQLITE_OK; /* an earlier statement may have closed it */
     bool keeps_rows = rc == SQLITE_OK && s->kind == STATEMENT_OTHER && foreign_keys_suspend(e, s->sql);
 
-    s->removes = statement_removes(sql);
+    s->removes =
+        (e->config.is_writer || s->kind != STATEMENT_DATA) && statement_removes(sql); /* a reader deletes no row */
     if (rc == SQLITE_OK)
         rc = indexes_before_statement(e, s->removes && s->kind == STATEMENT_OTHER);
     e->vfs.may_add_data &= was_open;
@@ -800,6 +822,30 @@ static void run_statement(struct run *r, struct statement *s)
     }
 }
 
+static void run_counted(struct run *r, struct statement *s)
+{
+    struct hf_engine *e = r->e;
+    struct hf_slice sql = s->sql;
+
+    if (e->caller.on_statement == NULL || e->config.monotonic_ns == NULL || e->reads.is_repeating ||
+        s->step->kind == HF_STEP_DESCRIBE || s->kind == STATEMENT_NONE) {
+        run_statement(r, s);
+        return;
+    }
+    s->is_unshown = true;
+    s->start_ns = e->config.monotonic_ns(e->config.data);
+    if (s->kind == STATEMENT_CALL)
+        show(e, s, sql);
+    run_statement(r, s);
+    show(e, s, sql); /* it may have failed before it was compiled */
+    atomic_store_explicit(&e->shown.is_running, false, memory_order_relaxed);
+    e->caller.on_statement(e->caller.data, &e->shown.is, e->config.monotonic_ns(e->config.data) - s->start_ns,
+                           r->code != NULL   ? 0
+                           : s->changes != 0 ? (uint64_t)s->changes
+                                             : s->n_rows,
+                           r->code != NULL);
+}
+
 /* ---- steps ------------------------------------------------------------------------------------------- */
 
 static void run_sequence(struct run *r, const struct hf_step *step)
@@ -815,7 +861,7 @@ static void run_sequence(struct run *r, const struct hf_step *step)
 
         if (s.kind == STATEMENT_NONE)
             break;
-        run_statement(r, &s);
+        run_counted(r, &s);
         rest = s.sql;
     }
     hf_buf_free(&text);
@@ -836,7 +882,7 @@ static enum hf_step_status run_step(struct run *r, const struct hf_step *step)
         run_sequence(r, step);
     } else if (step->kind != HF_STEP_AUTOCOMMIT) {
         s.kind = statement_kind(step->sql);
-        run_statement(r, &s);
+        run_counted(r, &s);
     }
     if (r->code == NULL) {
         end_result(r, s.n_rows, s.changes, s.flags);

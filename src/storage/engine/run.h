@@ -32,7 +32,9 @@ struct statement {
     enum statement_kind kind;
     sqlite3_stmt *stmt;
     bool is_cached, has_started, removes;
-    unsigned flags; /* of the result */
+    bool is_unshown;   /* it is counted, and e->shown does not have it yet */
+    uint64_t start_ns; /* if it is counted */
+    unsigned flags;    /* of the result */
     uint64_t n_rows;
     uint64_t rows_max; /* further rows are omitted; 0 = no limit */
     int64_t changes;

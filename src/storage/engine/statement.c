@@ -6,6 +6,7 @@
 #include "base/sql_token.h"
 #include "base/util.h"
 #include "engine/comparisons.h"
+#include "engine/shape.h"
 #include "pipeline/pipeline.h"
 
 #define CACHE_COUNT_MAX     256u
@@ -74,7 +75,9 @@ struct cached_statement {
     struct hf_list_node in_order;
     sqlite3_stmt *stmt;
     bool *is_compared; /* from comparisons_find, or NULL until it is needed */
-    size_t bytes, len;
+    uint8_t *shape;    /* likewise */
+    uint64_t shape_hash;
+    size_t bytes, len, shape_len;
     uint8_t sql[];
 };
 
@@ -102,6 +105,7 @@ static void evict(struct statement_cache *cache, size_t count_max, size_t bytes_
         hf_list_remove(&cache->order, &s->in_order);
         hf_table_remove(&cache->table, &s->link);
         cache->bytes -= s->bytes;
+        hf_free(s->shape);
         hf_free(s);
         sqlite3_finalize(stmt);
         sqlite3_free(is_compared);
@@ -122,6 +126,7 @@ bool statement_keep(struct statement_cache *cache, struct hf_slice sql, enum sta
     s = hf_malloc(sizeof *s + sql.len);
     s->stmt = stmt;
     s->is_compared = NULL;
+    s->shape = NULL;
     s->bytes = bytes;
     s->len = sql.len;
     memcpy(s->sql, sql.ptr, sql.len);
@@ -129,6 +134,20 @@ bool statement_keep(struct statement_cache *cache, struct hf_slice sql, enum sta
     hf_list_append(&cache->order, &s->in_order);
     cache->bytes += bytes;
     return true;
+}
+
+void statement_shape(struct statement_cache *cache, struct hf_engine_statement *out)
+{
+    struct cached_statement *s = HF_LIST_LAST(struct cached_statement, &cache->order, in_order);
+
+    if (s->shape != NULL) {
+        memcpy(out->text, s->shape, out->len = s->shape_len);
+        out->hash = s->shape_hash;
+        return;
+    }
+    shape_make(out, hf_slice(s->sql, s->len));
+    s->shape = memcpy(hf_malloc(out->len + 1), out->text, s->shape_len = out->len);
+    s->shape_hash = out->hash;
 }
 
 void statement_clear(struct statement_cache *cache)

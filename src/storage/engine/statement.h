@@ -36,6 +36,7 @@ static inline bool statement_controls_transaction(enum statement_kind kind)
 }
 
 struct cached_statement;
+struct hf_engine_statement;
 
 /* A zeroed cache is empty. */
 struct statement_cache {
@@ -47,6 +48,8 @@ struct statement_cache {
 sqlite3_stmt *statement_find(struct statement_cache *cache, struct hf_slice sql);
 /* Returns whether the cache has taken over the statement, which must be the only one in `sql`. */
 bool statement_keep(struct statement_cache *cache, struct hf_slice sql, enum statement_kind kind, sqlite3_stmt *stmt);
+/* Like shape_make, for the statement that the cache has last returned or taken over. */
+void statement_shape(struct statement_cache *cache, struct hf_engine_statement *out);
 void statement_clear(struct statement_cache *cache);
 /* Empties the cache without calling SQLite. */
 void statement_abandon(struct statement_cache *cache);

@@ -37,7 +37,9 @@ static void print_help(void)
 {
     printf("usage: holdfast top [--sort requests|bytes|busy] [--count N] [options]\n\n"
            "Shows the busiest tenants, users, SQL databases, topics and keys of all nodes and shards in the last\n"
-           "30 to 60 seconds. The rates are estimates. BUSY is the run time of the requests; 100%% is one thread.\n\n"
+           "30 to 60 seconds. The rates are estimates. BUSY is the run time of the requests; 100%% is one thread.\n"
+           "It also shows the SQL statements that have taken the most time since the nodes' start or CONFIG\n"
+           "RESETSTAT, the running statements, and the holders of the writers.\n\n"
            "      --sort QUANTITY         the default is a row's greatest share of requests, bytes or run time\n"
            "      --count N               rows of each table, up to %u (default %u)\n"
            "%s\n"
@@ -264,6 +266,131 @@ static void put_nodes(struct hf_buf *out, const struct top *top)
         hf_buf_printf(out, "load of %zu of %zu nodes in the last %" PRIu64 " s\n", n, top->nodes.n, top->seconds);
 }
 
+/* ---- SQL statements ------------------------------------------------------------------------------ */
+
+#define NAMES 4u
+
+/* A row has its numbers, its texts, and the names that identify a statement. */
+static const struct sql_list {
+    const char *field, *titles;
+    const char *numbers[6], *texts[5];
+} sql_lists[] = {
+    {"statements", ">RUN MS\t>WAIT MS\t>CALLS\t>ROWS\t>ERRORS", {"time-us", "wait-us", "calls", "rows", "errors"}, {}},
+    {"running", ">RUNNING MS\t>CLIENT\tNODE", {"time-us", "client"}, {"node"}},
+    {"writers", ">WRITER HELD MS\t>WAITING\t>CLIENT\tNODE\tSTATE", {"time-us", "waiting", "client"}, {"node", "state"}},
+};
+static const char *const names[NAMES] = {"tenant", "database", "user", "statement"};
+
+struct sql_row {
+    const redisReply *reply;
+    const char *node;
+    uint64_t numbers[5];
+};
+
+static struct hf_slice text_of(const struct sql_row *row, const char *field)
+{
+    return strcmp(field, "node") == 0 ? hf_slice_str(row->node) : hf_tool_bytes(hf_tool_field(row->reply, field));
+}
+
+static int by_statement(const void *left, const void *right)
+{
+    int order = 0;
+
+    for (unsigned i = 0; i < NAMES && order == 0; i++)
+        order = hf_slice_cmp(text_of(left, names[i]), text_of(right, names[i]));
+    return order;
+}
+
+static int by_time(const void *left, const void *right)
+{
+    const struct sql_row *a = left, *b = right;
+
+    return a->numbers[0] < b->numbers[0] ? 1 : a->numbers[0] > b->numbers[0] ? -1 : by_statement(a, b);
+}
+
+/* Returns the rows to print, which the caller frees. The figures of a statement are summed over the nodes. */
+static struct sql_row *rank_sql(const struct top *top, const struct sql_list *list, size_t *n)
+{
+    struct sql_row *rows = hf_malloc(sizeof *rows);
+    size_t n_all = 0;
+
+    for (size_t i = 0; i < top->nodes.n; i++) {
+        const redisReply *sql = top->replies[i] != NULL ? hf_tool_field(top->replies[i], "sql") : NULL;
+        const redisReply *found = sql != NULL ? hf_tool_field(sql, list->field) : NULL;
+
+        rows = hf_realloc(rows, (n_all + hf_tool_count(found) + 1) * sizeof *rows);
+        for (size_t k = 0; k < hf_tool_count(found); k++, n_all++) {
+            rows[n_all] = (struct sql_row){.reply = hf_tool_at(found, k), .node = top->nodes.at[i].name};
+            for (size_t q = 0; list->numbers[q] != NULL; q++)
+                rows[n_all].numbers[q] = hf_tool_uint(rows[n_all].reply, list->numbers[q]);
+        }
+    }
+    qsort(rows, n_all, sizeof *rows, by_statement);
+    *n = 0;
+    for (const struct sql_row *row = rows; row < rows + n_all; row++) {
+        if (list != sql_lists || *n == 0 || by_statement(&rows[*n - 1], row) != 0)
+            rows[(*n)++] = *row;
+        else
+            for (size_t q = 0; list->numbers[q] != NULL; q++)
+                rows[*n - 1].numbers[q] += row->numbers[q];
+    }
+    qsort(rows, *n, sizeof *rows, by_time);
+    *n = *n < top->count ? *n : top->count;
+    return rows;
+}
+
+static json_t *sql_json(const struct sql_list *list, const struct sql_row *rows, size_t n)
+{
+    json_t *all = json_array();
+
+    for (const struct sql_row *r = rows; r < rows + n; r++) {
+        json_t *row = json_object();
+
+        for (unsigned i = 0; i < NAMES; i++)
+            HF_JSON_ADD(row, JSON_IF(text_of(r, names[i]).len != 0, names[i], text_of(r, names[i])));
+        for (size_t q = 0; list->numbers[q] != NULL; q++)
+            HF_JSON_ADD(row, JSON(list->numbers[q], r->numbers[q]));
+        for (size_t q = 0; list->texts[q] != NULL; q++)
+            HF_JSON_ADD(row, JSON(list->texts[q], text_of(r, list->texts[q])));
+        json_array_append_new(all, row);
+    }
+    return all;
+}
+
+static void put_cell(struct hf_buf *table, struct hf_slice text, char end)
+{
+    hf_tool_put_printable(table, text.len != 0 ? text : hf_slice_str("-"));
+    hf_buf_put_u8(table, (uint8_t)end);
+}
+
+static void put_sql(struct hf_buf *out, const struct sql_list *list, const struct sql_row *rows, size_t n)
+{
+    struct hf_buf table = {0};
+    bool has_tenants = false;
+
+    if (n == 0)
+        return;
+    for (const struct sql_row *r = rows; r < rows + n; r++)
+        has_tenants |= text_of(r, "tenant").len != 0;
+    hf_buf_printf(&table, "%s\t%sDATABASE\tUSER\tSTATEMENT\n", list->titles, has_tenants ? "TENANT\t" : "");
+    for (const struct sql_row *r = rows; r < rows + n; r++) {
+        for (size_t q = 0; list->numbers[q] != NULL; q++) {
+            if (strstr(list->numbers[q], "-us") != NULL)
+                hf_buf_printf(&table, "%.1f\t", (double)r->numbers[q] / 1000);
+            else
+                hf_buf_printf(&table, "%" PRIu64 "\t", r->numbers[q]);
+        }
+        for (size_t q = 0; list->texts[q] != NULL; q++)
+            put_cell(&table, text_of(r, list->texts[q]), '\t');
+        for (unsigned i = !has_tenants; i < NAMES; i++)
+            put_cell(&table, text_of(r, names[i]), i + 1 < NAMES ? '\t' : '\n');
+    }
+    hf_buf_put_u8(out, '\n');
+    hf_table_put(out, &table);
+}
+
+/* ---- the subcommand ------------------------------------------------------------------------------ */
+
 static void print_top(const struct top *top, bool is_json)
 {
     struct hf_buf out = {0};
@@ -280,6 +407,16 @@ static void print_top(const struct top *top, bool is_json)
             HF_JSON_ADD(json, JSON(fields[kind], rows_json(kind, rows, n)));
         else
             put_table(&out, kind, rows, n);
+        hf_free(rows);
+    }
+    for (const struct sql_list *list = sql_lists; list < sql_lists + sizeof sql_lists / sizeof *sql_lists; list++) {
+        size_t n;
+        struct sql_row *rows = rank_sql(top, list, &n);
+
+        if (json)
+            HF_JSON_ADD(json, JSON(list->field, sql_json(list, rows, n)));
+        else
+            put_sql(&out, list, rows, n);
         hf_free(rows);
     }
     if (json)

@@ -58,7 +58,7 @@ static double rate(const char *kind, const char *name, const char *field)
     struct hf_reader rows;
     char text[48] = "";
 
-    hf_load_reply_top(load, 2, &reply);
+    hf_load_reply_top(load, 2, 0, &reply);
     rows = hf_reader(hf_value_field(hf_buf_slice(&reply.buf), kind));
     for (uint32_t n = hf_take_array(&rows); n > 0; n--) {
         struct hf_slice row = hf_take_value(&rows), digits;

@@ -12,13 +12,14 @@ void hf_load_tick(struct hf_load *load)
     (void)load;
 }
 
-void hf_load_reply_top(const struct hf_load *load, uint32_t n_max, struct hf_reply *out)
+void hf_load_reply_top(const struct hf_load *load, uint32_t n_max, uint32_t n_more, struct hf_reply *out)
 {
+    (void)n_more;
     (void)load, (void)n_max;
     hf_reply_null(out);
 }
 
 void hf_load_reply_hot_keys(const struct hf_load *load, uint32_t n_max, struct hf_reply *out)
 {
-    hf_load_reply_top(load, n_max, out);
+    hf_load_reply_top(load, n_max, 0, out);
 }

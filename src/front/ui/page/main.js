@@ -23,12 +23,13 @@ import {
 } from './server.js';
 import { shards_view } from './shards.js';
 import { sql } from './sql.js';
+import { statements } from './statements.js';
 import { tenants } from './tenants.js';
 import { clock, duration, shown } from './text.js';
 import { timers } from './timers.js';
 import { topics } from './topics.js';
 
-const VIEWS_OF_DATA = [keys, topics, sql, functions, timers, console_view];
+const VIEWS_OF_DATA = [keys, topics, sql, statements, functions, timers, console_view];
 const VIEWS =
     tenant === null ? [overview, shards_view, tenants, load, activity, members_view, ...VIEWS_OF_DATA] : VIEWS_OF_DATA;
 /* These describe the nodes of one shard. */
