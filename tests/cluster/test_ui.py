@@ -36,6 +36,13 @@ def test_commands_run_on_one_connection_and_replies_lose_nothing():
         assert got["bytes"] == len(long) and long.startswith(got["cut"]) and len(got["cut"]) > 100000
         assert page.run("MULTI", "INCR i", "INCR i", "EXEC") == ["OK", "QUEUED", "QUEUED", [1, 2]]
         assert page.run() == []
+        for path, commands in ("/ui/run", [["SELECT", "3"], ["MULTI"], ["SELECT", "4"]]), ("/ui/check", []):
+            assert page.post(path, {"commands": commands})["state"] == {"database": 3, "is_in_multi": True}
+        assert page.run("DISCARD", "SELECT 0") == ["OK", "OK"]
+        statements = ["SELECT '1', x'31'", "BEGIN", "CREATE TABLE t (a)"]
+        rows, begin, write = page.post("/ui/sql", {"commands": [["SQL.QUERY", s] for s in statements]})["replies"]
+        assert dict(rows["map"])["rows"] == [["1", ["1"]]]
+        assert "a transaction of its own" in error_in(begin) and error_in(write).startswith("SQLITE_READONLY")
 
 
 def test_a_session_is_a_connection_like_any_other():

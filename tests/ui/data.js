@@ -219,7 +219,7 @@ export async function odd_prefixes_long_texts_and_fields_are_found() {
         await link(page, name).waitFor();
     }
     await page.goto(address({ key: 'wide' }));
-    await page.getByLabel('Name of the field contains').fill('[4321]');
+    await page.getByLabel('Contains', { exact: true }).fill('[4321]');
     await page.keyboard.press('Enter');
     await becomes('the fields', () => page.locator('#key tbody th').allInnerTexts(), ['field[4321]']);
     await run(['FLUSHDB']);

@@ -353,7 +353,13 @@ async function show_collection(element, view, type) {
 }
 
 function search_form(view, noun) {
-    const input = h('input', { type: 'search', value: view.match, autocapitalize: 'none', spellcheck: 'false' });
+    const input = h('input', {
+        type: 'search',
+        value: view.match,
+        placeholder: `part of a ${noun}`,
+        autocapitalize: 'none',
+        spellcheck: 'false',
+    });
     const button = h('button', { 'data-key': 'search' }, 'Search');
 
     function search(event) {
@@ -362,9 +368,7 @@ function search_form(view, noun) {
         view.rows = 0;
         view.reload('', button);
     }
-    const label = h('label', null, `Name of the ${noun} contains`, input);
-
-    return h('form', { class: 'bar', onsubmit: search }, label, button);
+    return h('form', { class: 'bar', onsubmit: search }, h('label', null, 'Contains', input), button);
 }
 
 const GROUPS = [
