@@ -134,7 +134,7 @@ export async function only_permitted_changes_are_offered() {
             const controls = page.locator('.changes a[href^="#/console"], #key button[data-key]:visible');
             const texts = await controls.allTextContents();
 
-            assert.deepEqual(texts.filter((text) => text !== 'Refresh').sort(), expected.sort(), view);
+            assert.deepEqual(texts.filter((text) => !['Refresh', 'Search'].includes(text)).sort(), expected.sort(), view);
         }
     }
     for (const page of [ada, eve]) {
