@@ -22,6 +22,10 @@ SCRIPT = "local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('EXPIR
 READING_SCRIPT = "return redis.call('GET', KEYS[1])"
 LIBRARY = "#!lua name=many\n" + "".join(
     f"redis.register_function('f{i}', function(keys) return redis.call('INCR', keys[1]) end)\n" for i in range(100))
+PROGRAM = """return {move = function(from, to)
+  if sql.exec('UPDATE accounts SET n = n - 1 WHERE id = ? AND n > 0', from) == 0 then sql.fail('overdraft') end
+  sql.exec('UPDATE accounts SET n = n + 1 WHERE id = ?', to)
+end}"""
 PERIOD_US = 1_500_000  # the load, and then more than commit-interval
 Round = Callable[[], int]  # sends requests from all clients, checks the replies, and returns their number
 Words = tuple[Any, ...]
@@ -201,7 +205,12 @@ WORKLOADS: dict[str, Commands | Batches | Jobs | Transactions] = {
                          data=(("SET", "bits", b"\x55" * 50_000),)),
     "randomkey": Commands("`RANDOMKEY`", lambda _: ("RANDOMKEY",), bytes, rounds=12),
     "info": Commands("`INFO`", lambda _: ("INFO",), bytes, rounds=4),
-    "transaction-alone": Transactions("an interactive SQL transaction, 1 client")}
+    "transaction-alone": Transactions("an interactive SQL transaction, 1 client"),
+    "call": Commands("`CALL` of a function with two updates",
+                     lambda i: ("SQL.EXEC", "TYPES", "ii", "CALL move(?, ?)", i + 1, KEYS - i), list, rounds=20,
+                     data=(("SQL.EXEC", "CREATE TABLE accounts(id INTEGER PRIMARY KEY, n INTEGER)"),
+                           ("SQL.EXEC", "INSERT INTO accounts SELECT id, 1000000 FROM t"),
+                           ("SQL.EXEC", "CALL hf_deploy('first', ?)", PROGRAM)))}
 
 
 def fill(cluster: Lockstep) -> None:

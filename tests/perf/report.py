@@ -29,9 +29,9 @@ OTHER_PAGES = {"figures": "README.md", "zones": "docs/operate/zones.md", "thread
                "archive": "docs/operate/archive.md", "moving": "docs/use/moving-from-redis.md",
                "hits": "docs/use/caching.md", "sizing": "docs/operate/shards.md", "shards": "docs/operate/shards.md",
                "neighbours": "docs/operate/rates.md", "tenant-keys": "docs/operate/tenants.md",
-               "records": "docs/internals/tuning.md"}
+               "records": "docs/internals/tuning.md", "options": "docs/internals/tuning.md"}
 # What only the scripts print: details, and figures that mostly show the variation of a shared machine.
-OMITTED_BLOCKS = {"commands", "tenant-rates"}
+OMITTED_BLOCKS = {"calls", "commands", "tenant-rates"}
 OMITTED_COLUMNS = {
     "peers": "Rate|Busiest thread",
     "records": "Leader's.*|Its gain|MB/s|Their gain",
@@ -43,6 +43,7 @@ OMITTED_ROWS = {
     "peers": r"1 client\|",
     "records": "pause|16 KiB|partitions|compressed",
     "threads": "TLS",
+    "transfers": r"\|16\|",
     "archive": "^Processor",
     "moving": "of 1,000,000",
     "options": "^`SET` (at|in)|session level|lease-ms",
@@ -74,6 +75,8 @@ SECTIONS = {
     "shards": Section("scaling", "split point", "--seconds 1 --keys 2000 --rate 200"),
     "sql": Section("sql", "--build {build} inserts reads latency writers", "--runs 1 --seconds 0.3",
                    "dqlite-benchmark"),
+    "transfers": Section("transfers", "--build {build} --short", "--turns 1 --seconds 0.2 --clients 4",
+                         "psql pg_config"),
     "archive": Section("archive", "--turns 6", "--turns 2 --seconds 0.2 --requests 10000"),
     "moving": Section("moving", "--keys 1000000,3000000 --seconds 15", "--keys 1000,3000 --seconds 1 --rate 1000",
                       "redis-server"),

@@ -96,7 +96,7 @@ def postgres_uri(port: int) -> str:
 
 
 @contextlib.contextmanager
-def postgres_server(has_standby: bool) -> Iterator[int]:
+def postgres_server(has_standby: bool, settings: str = "") -> Iterator[int]:
     """Yields the port of a primary whose commits are synced on it, and on its standby."""
     from harness import free_ports, wait_for
     programs, port = subprocess.check_output(["pg_config", "--bindir"], text=True).strip(), free_ports(2)
@@ -108,7 +108,7 @@ def postgres_server(has_standby: bool) -> Iterator[int]:
         def serve(name: str, at: int) -> None:
             server = stack.enter_context(start(
                 f"postgres -D {name} -h 127.0.0.1 -p {at} --unix_socket_directories= --log_min_messages=panic "
-                f"--fsync=on --synchronous_commit=on --synchronous_standby_names={'*' * has_standby}"))
+                f"--fsync=on --synchronous_commit=on --synchronous_standby_names={'*' * has_standby} {settings}"))
             stack.callback(server.send_signal, signal.SIGQUIT)
             wait_for(name, lambda: start(f"pg_isready -d {postgres_uri(at)}").wait() == 0)
 
