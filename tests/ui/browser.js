@@ -4,7 +4,12 @@ import readline from 'node:readline';
 import { chromium } from 'playwright-core';
 
 const PATIENCE_MS = 1000 * (process.env.HF_TEST_PATIENCE ?? 30);
+/* A name of this machine that the nodes do not know. */
+export const OTHER_HOST = 'holdfast.test';
+/* The browser logs these as errors: a node that is away or refuses a request, and plain HTTP to another host. */
+const EXPECTED = /^(Failed to load resource|The Cross-Origin-Opener-Policy header has been ignored)/;
 const FLAGS = [
+    `--host-resolver-rules=MAP ${OTHER_HOST} 127.0.0.1`,
     '--disable-quic',
     '--no-first-run',
     '--disable-background-networking',
@@ -69,9 +74,7 @@ export const browser = {
         page.on('pageerror', (error) => complaints.push(error.stack));
         page.on('dialog', (dialog) => complaints.push(`a dialog: ${dialog.message()}`));
         page.on('console', (message) => {
-            /* A node that is away, or does not know a login any more, is none. */
-            if (message.type() === 'error' && !message.text().startsWith('Failed to load resource'))
-                complaints.push(message.text());
+            if (message.type() === 'error' && !EXPECTED.test(message.text())) complaints.push(message.text());
         });
         page.on('request', (request) => {
             if (new URL(request.url()).origin !== here && request.url() !== 'about:blank')

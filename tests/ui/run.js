@@ -19,12 +19,13 @@ import * as summary from './summary.js';
 import * as tenants from './tenants.js';
 import * as topics from './topics.js';
 import * as upgrade from './upgrade.js';
+import * as of_cluster from './views.js';
 
 const wanted = process.argv.slice(2).filter((arg) => !arg.startsWith('--'));
 const views = [summary, look, keys, console_tests, edit, topics, sql, data, functions, tenants, space, archive, rights];
 const suites = process.argv.includes('--pictures')
     ? [await import('./pictures.js')]
-    : [...views, failover, faults, copies, shards, upgrade];
+    : [...views, of_cluster, failover, faults, copies, shards, upgrade];
 const tests = suites.flatMap((suite) => Object.entries(suite));
 let passed = 0,
     failed = 0;

@@ -12,9 +12,11 @@ import os
 import shutil
 import subprocess
 import sys
+import urllib.request
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
+import certificates  # noqa: E402
 from harness import CLEAN, HOLDFASTD, Cluster, ReplyError, Skip, at, need_crash_points, tool, wait_for  # noqa: E402
 from kafka_clients import TRANSACTIONAL, Producer  # noqa: E402
 from kafka_wire import Kafka, batch  # noqa: E402
@@ -65,6 +67,10 @@ class Hands:
 
     def start(self, number):
         self.cluster.node(number).start().wait_ready()
+
+    def start_all(self):
+        for node in [node.start() for node in self.cluster.nodes if not node.alive()]:
+            node.wait_ready()
 
     def back_up(self, number):
         node = f"127.0.0.1:{self.cluster.node(number).port}"
@@ -174,6 +180,39 @@ class Hands:
 
     def kill_first_shard(self):
         self.sharded.named("a").kill()
+
+    def begin_full_shards(self):
+        """Starts a second cluster, of two shards with three voters. Returns the address of a page in shard 0."""
+        c = self.sharded = self.stack.enter_context(Sharded(2))
+        return f"http://127.0.0.1:{c.named('a').http_port}/ui"
+
+    def read_on_follower(self, shard, n):
+        leader, key = self.sharded.leader_of(shard), self.sharded.key_in(shard)
+        conn = next(node for node in self.sharded.members_of(shard) if node is not leader).conn()
+        for _ in range(n):
+            conn.call("GET", key)
+        conn.close()
+
+    def kill_majority(self, shard):
+        alive, *dead = self.sharded.members_of(shard)
+        for node in dead:
+            node.kill()
+        return {"alive": alive.name, "dead": [node.name for node in dead]}
+
+    def certificate(self):
+        return [certificates.path("server.pem"), certificates.path("server.key")]
+
+    def begin_https(self, *commands):
+        """Starts a second cluster, of one node, and runs the commands. Returns the address of its page."""
+        certificate, key = self.certificate()
+        node = self.stack.enter_context(Cluster(1)).nodes[0]
+        for command in commands:
+            node.call(*command)
+        assert node.stop() == 0
+        node.start("--tls-cert-file", certificate, "--tls-key-file", key, "--tls-auth-clients", "no", "--http-tls", "yes")
+        url, context = f"https://127.0.0.1:{node.http_port}", certificates.context()
+        wait_for("the node", lambda: urllib.request.urlopen(f"{url}/readyz", context=context).status == 200)
+        return f"{url}/ui"
 
     def begin_sites(self):
         """Starts a second cluster, of two shards. Only shard 0 has a learner in another zone. Returns its page."""

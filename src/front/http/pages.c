@@ -129,8 +129,14 @@ static void put_status(const struct hf_node_status *st, struct hf_buf *out)
                   st->applied_index, st->durable_index, st->snapshot_index, st->connected_clients, st->rss_bytes,
                   st->uptime_ms, st->unready == 0 ? "true" : "false");
     hf_json_member(out, "problem", st->problem, HF_JSON_SERVER);
-    if (st->n_shards > 1)
-        hf_buf_printf(out, ",\"shard\":%" PRIu32 ",\"shards\":%" PRIu32, st->shard, st->n_shards);
+    if (st->n_shards > 1) {
+        hf_buf_printf(out, ",\"shard\":%" PRIu32 ",\"shards\":%" PRIu32 ",\"unreachable_shards\":[", st->shard,
+                      st->n_shards);
+        for (uint32_t k = 0, n = 0; k < st->n_shards; k++)
+            if (st->shards_unreached >> k & 1)
+                hf_buf_printf(out, "%s%" PRIu32, n++ ? "," : "", k);
+        hf_buf_put_u8(out, ']');
+    }
     hf_buf_printf(out, ",\"peers\":[");
     for (uint32_t i = 0; i < st->n_peers; i++) {
         const struct hf_node_peer_status *peer = &st->peers[i];

@@ -271,6 +271,7 @@ static void put_stats(struct info *info)
     put(info, "scripts_slow", counter(info, HF_METRIC_SLOW_SCRIPTS, HF_METRIC_SLOW_SCRIPTS_HELP));
     put(info, "scripts_ended", counter(info, HF_METRIC_ENDED_SCRIPTS, HF_METRIC_ENDED_SCRIPTS_HELP));
     put(info, "total_error_replies", counter(info, HF_METRIC_ERRORS, "Error replies to clients"));
+    put(info, "total_state_reads", counter(info, "state_reads_total", "Reads of the state"));
     hf_stats_values(info->st->stats, "tenants", put_unless_zero, info);
 }
 

@@ -95,6 +95,7 @@ struct hf_node_status {
     uint32_t unready;          /* bits of enum hf_unready; 0 = the node is ready */
     bool is_serving;           /* it knows a leader and has a usable state, which may be behind */
     bool serves_only_others;   /* its shard has no leader at all, but it serves the slots of other shards */
+    uint64_t shards_unreached; /* one bit for each other shard whose leader this node does not reach */
     const char *name;          /* of this node */
     const char *sentinel_name; /* the leader's name for Sentinel clients */
     const char *self_role;     /* "voter", "standby", "spare", or "" if it is not a member */

@@ -126,6 +126,9 @@ static void fill_readiness(struct hf_replica *node, struct status_block *b)
     s->is_serving = s->leader_id != 0 && !*b->consensus.problem && !node->has_failed && !is_damaged;
     s->serves_only_others = !node->has_failed && !is_damaged && !hf_consensus_is_superseded(node->consensus) &&
                             hf_mesh_serves_only_others(node->mesh);
+    for (uint32_t k = 0; k < s->n_shards; k++)
+        if (k != s->shard && !hf_mesh_reaches_leader(node->mesh, k))
+            s->shards_unreached |= UINT64_C(1) << k;
     s->unready = hf_progress_check(node->progress, lag, sizeof lag);
     if (s->unready == 0 && !hf_level_is_served(s->level)) {
         s->unready = HF_UNREADY_BEHIND;

@@ -50,6 +50,7 @@ enum member_flags {
     MEMBER_DISK_LOW = 1 << 5,
     MEMBER_COMPACTED = 1 << 6,
     MEMBER_MUST_VOTE = 1 << 7, /* its readiness probe would fail if it were idle */
+    MEMBER_HEARD = 1 << 8,     /* by a member of a shard that answers no survey; only in a listing */
     MEMBER_READY = MEMBER_CONNECTED | MEMBER_REPLIED | MEMBER_CAUGHT_UP | MEMBER_CONFIRMED,
 };
 

@@ -70,7 +70,7 @@ static void put_node(struct hf_reply *out, const struct hf_map *map, uint32_t sh
     for (uint32_t i = 0; i < v->n_members; i++)
         if (v->members[i].node.id == node->id)
             m = &v->members[i];
-    hf_reply_map(out, 14);
+    hf_reply_map(out, 15);
     put_text(out, "name", node->name);
     put_number(out, "number", node->id != 0 ? hf_node_number(shard, node->id) : 0);
     put_text(out, "machine", node->machine);
@@ -90,6 +90,7 @@ static void put_node(struct hf_reply *out, const struct hf_map *map, uint32_t sh
     put_number(out, "copy-done", m->copy_done);
     put_number(out, "copy-bytes", m->copy_bytes);
     put_number(out, "must-vote", (m->flags & MEMBER_MUST_VOTE) != 0);
+    put_number(out, "heard", (m->flags & (MEMBER_CONNECTED | MEMBER_HEARD)) != 0);
 }
 
 static const char *state_of(const struct view *view, const struct hf_map *map, uint32_t id)
@@ -108,6 +109,7 @@ static void guess_addresses(const struct hf_view *known, struct survey *out)
         struct survey_member *m = &out->members[out->n_members++];
 
         *m = (struct survey_member){.node.id = known->members[i].id, .free_bytes = -1};
+        m->flags = known->members[i].is_connected ? MEMBER_HEARD : 0;
         snprintf(m->client_address, sizeof m->client_address, "%s", known->members[i].client_address);
     }
 }

@@ -1,14 +1,22 @@
 /* The slow commands of all nodes of this shard. */
-import { at, name_of, reachable } from './cluster.js';
+import { at, members, name_of, reachable } from './cluster.js';
 import { h, show, table } from './dom.js';
-import { refusals } from './refusal.js';
+import { answered } from './refusal.js';
 import { error_of, number } from './reply.js';
 import { run } from './server.js';
-import { microseconds, moment, shown } from './text.js';
+import { count, microseconds, moment, shown } from './text.js';
 
-const SLOW_SHOWN = 25;
+/* Of each node; four times the default of slowlog-max-len. */
+const ASKED = 512;
+const PAGE = 25;
+const ORDERS = {
+    Newest: (a, b) => b.at_ms - a.at_ms || b.id - a.id,
+    Slowest: (a, b) => b.took_us - a.took_us,
+};
 
 let parts;
+let answers = null; /* {replies, slow, absent: the nodes that could not be asked} */
+let first = 0; /* the row at the top of the page */
 
 const SLOW = [
     { title: 'Time', class: 'when', cell: (s) => moment(s.at_ms) },
@@ -40,32 +48,81 @@ function slow_of(node, reply) {
           }));
 }
 
+function turn(by) {
+    first += by;
+    draw();
+}
+
+function pager(n) {
+    const button = (title, by, disabled) => h('button', { type: 'button', disabled, onclick: () => turn(by) }, title);
+
+    return h(
+        'p',
+        { class: 'bar changes' },
+        button('Previous', -PAGE, first === 0),
+        button('Next', PAGE, first + PAGE >= n),
+        h('span', { class: 'note' }, `${count(first + 1)} to ${count(Math.min(n, first + PAGE))} of ${count(n)}`),
+    );
+}
+
+function draw() {
+    if (!answers) return;
+    const { replies, slow, absent } = answers;
+    const wanted = parts.match.value.trim().toLowerCase();
+    const has_text = (s) =>
+        [...s.args, s.client]
+            .filter((t) => typeof t === 'string')
+            .join(' ')
+            .toLowerCase()
+            .includes(wanted);
+    const rows = slow.filter(has_text).sort(ORDERS[parts.order.value]);
+    const where = absent.length > 0 || replies.some(error_of) ? ' on the nodes that answered' : '';
+    const none =
+        slow.length > 0 ? 'No command matches.' : `No command took longer than slowlog-log-slower-than${where}.`;
+
+    first = Math.max(0, Math.min(first, PAGE * Math.floor((rows.length - 1) / PAGE)));
+    parts.bar.hidden = replies.every(error_of);
+    show(
+        parts.slow,
+        answered(replies, [
+            table('Slow commands', SLOW, rows.slice(first, first + PAGE), (s) => `${s.node}-${s.id}`, none),
+            rows.length > PAGE && pager(rows.length),
+            replies.some((reply) => reply.length === ASKED) &&
+                h('p', { class: 'note' }, `Only the newest ${ASKED} commands of each node are included.`),
+            absent.map((id) => h('p', { class: 'warn' }, `Node ${name_of(id)} is not included: it is unreachable.`)),
+        ]),
+    );
+}
+
 export const activity = {
     name: 'activity',
     title: 'Slow log',
     every_ms: 10000,
 
     build(section) {
-        parts = { slow: h('div', null) };
-        section.append(parts.slow);
+        const options = Object.keys(ORDERS).map((name) => h('option', null, name));
+        const rewind = () => turn(-first);
+
+        parts = {
+            order: h('select', { onchange: rewind }, options),
+            match: h('input', { type: 'search', autocapitalize: 'none', spellcheck: 'false', oninput: rewind }),
+            slow: h('div', null),
+        };
+        parts.bar = h(
+            'div',
+            { class: 'bar', hidden: true },
+            h('label', null, 'Order', parts.order),
+            h('label', null, 'Contains', parts.match),
+        );
+        section.append(parts.bar, parts.slow);
     },
 
     async refresh() {
         const asked = reachable();
-        const replies = await run(asked.map((id) => at(id, 'SLOWLOG', 'GET', SLOW_SHOWN)));
-        const slow = asked.flatMap((id, i) => slow_of(id, replies[i]));
+        const absent = members().filter((id) => !asked.includes(id));
+        const replies = await run(asked.map((id) => at(id, 'SLOWLOG', 'GET', ASKED)));
 
-        slow.sort((a, b) => b.at_ms - a.at_ms || b.took_us - a.took_us);
-        show(
-            parts.slow,
-            table(
-                'Slow commands',
-                SLOW,
-                slow.slice(0, SLOW_SHOWN),
-                (s) => `${s.node}-${s.id}`,
-                'No command took longer than slowlog-log-slower-than.',
-            ),
-            refusals(replies),
-        );
+        answers = { replies, slow: asked.flatMap((id, i) => slow_of(id, replies[i])), absent };
+        draw();
     },
 };

@@ -1,11 +1,13 @@
 /* What the page knows of the cluster as a whole: who leads, who answers. Comes from /status, which needs no login, so
  * the head of the page stays right whatever a user may see. */
-import { status } from './server.js';
 import { fields, info } from './reply.js';
+import { run, status } from './server.js';
+
+/* How long the addresses of the other nodes' pages are used before they are asked for again. */
+const PAGES_MS = 60e3;
 
 export const cluster = {
     here: null /* the last /status of this node */,
-    heard_ms: 0 /* when that was */,
     is_away: false /* this node does not answer */,
     names: new Map() /* node id → name */,
     pages: new Map() /* node id → where its /ui is */,
@@ -14,7 +16,6 @@ export const cluster = {
 export async function look() {
     try {
         cluster.here = await status();
-        cluster.heard_ms = Date.now();
         cluster.is_away = false;
     } catch {
         cluster.is_away = true;
@@ -57,6 +58,26 @@ export function learn(reply) {
     if (page) cluster.pages.set(id, page);
     return told;
 }
+
+let pages_asked = { ids: '', at_ms: 0 };
+
+/* The addresses are needed when this node can no longer be asked, whichever view was open. Permissions are checked first,
+ * because a refusal would appear in the log of the ACL. */
+export async function learn_pages() {
+    const ids = reachable().filter((id) => id !== cluster.here.id);
+    const commands = ids.map((id) => at(id, 'INFO', 'server', 'raft', 'members'));
+
+    if (String(ids) === pages_asked.ids && Date.now() - pages_asked.at_ms < PAGES_MS) return;
+    if (ids.length > 0 && (await run([commands[0], ['INFO']], { path: 'check', in_root: true })).every(Boolean))
+        (await run(commands, { in_root: true })).forEach(learn);
+    pages_asked = { ids: String(ids), at_ms: Date.now() };
+}
+
+/* Returns [id, URL] of the nodes that responded when this node last did. The URL leads to the open view. */
+export const other_pages = () =>
+    reachable()
+        .filter((id) => cluster.pages.has(id))
+        .map((id) => [id, cluster.pages.get(id) + location.search + location.hash]);
 
 /* HF.MEMBER LIST as [{id, name, role, ...}]. */
 export function learn_members(reply) {

@@ -6,8 +6,10 @@ import { permitted, run } from './server.js';
 import { site_problems } from './site.js';
 import { lost_triggers, space_refusals } from './space.js';
 
-const SECTIONS = ['server', 'clients', 'memory', 'store', 'raft', 'members', 'integrity', 'archive'];
+const SECTIONS = ['server', 'clients', 'stats', 'memory', 'store', 'raft', 'members', 'integrity', 'archive'];
 const SPACE = ['HF.SPACE', '3'];
+
+let former = []; /* the reports of the last examination */
 
 const is_own = (shard) => shard.id === (cluster.here.shard ?? 0);
 const label = (shard, node) => `Node ${node.name} of shard ${shard.id}`;
@@ -29,6 +31,7 @@ async function ask_members(shard, report) {
     }
     for (const node of nodes.filter(({ id }) => report.infos.has(id)))
         report.problems.push(...node_problems(label(shard, node), report.infos.get(node.id), report.infos));
+    report.at_ms = performance.now();
     report.leading = report.infos.get(nodes.find((node) => node.name === shard.leader)?.id);
     for (const [kind, text] of leader_problems(report.leading))
         report.problems.push([kind, `Shard ${shard.id}: ${text}`]);
@@ -42,6 +45,15 @@ export async function ask_leaders(shards) {
 
     led.forEach(([shard], i) => (infos[shard.id] = error_of(replies[i]) ? null : info(replies[i])));
     return Array.from(infos);
+}
+
+/* Every member serves reads, so the rate is known only if all that answer did so the last time. */
+function read_rate(report, before) {
+    const reads = (from, id) => Number(from?.infos.get(id)?.total_state_reads);
+    const added = [...report.infos.keys()].map((id) => reads(report, id) - reads(before, id));
+
+    if (added.length === 0 || !added.every((n) => n >= 0)) return NaN;
+    return (1000 * added.reduce((a, b) => a + b)) / (report.at_ms - before.at_ms);
 }
 
 const is_paused = ({ leading }) => Number(leading?.paused_timeout_milliseconds) > 0;
@@ -60,8 +72,8 @@ function hindrance_of(shard, report, is_full) {
     return is_paused(report) ? 'paused' : null;
 }
 
-/* Returns {problems, reports}. The report of each shard has `infos` by node id, its `problems`, and a `hindrance`: its
- * state if it does not serve all commands. */
+/* Returns {problems, reports}. The report of each shard has `infos` by node id, its `problems`, its `read_rate`, and a
+ * `hindrance`: its state if it does not serve all commands. */
 export async function examine(shards) {
     const allowed = await permitted({ nodes: [['HF.NODE', '1', 'INFO'], ['INFO']], space: [SPACE] });
     const reports = shards.map(() => ({ infos: new Map(), problems: [] }));
@@ -74,7 +86,9 @@ export async function examine(shards) {
         const is_full = lacks_memory(shard, reports) || limits.some(({ concerns }) => concerns(shard.id));
 
         reports[shard.id].hindrance = hindrance_of(shard, reports[shard.id], is_full);
+        reports[shard.id].read_rate = read_rate(reports[shard.id], former[shard.id]);
     }
+    former = reports;
     const problems = [
         ...limits.map(({ text }) => ['bad', text]),
         shards.some((shard) => lacks_memory(shard, reports)) && [

@@ -28,6 +28,7 @@ function node_of(reply) {
         address: node.address,
         role: node.role,
         is_connected: number(node.connected) === 1,
+        is_heard: number(node.heard) !== 0 /* a node of the previous release does not report it */,
         free_bytes: number(node['free-bytes']),
         copy_done: number(node['copy-done']),
         copy_bytes: number(node['copy-bytes']),
@@ -50,20 +51,20 @@ function shard_of(reply) {
         databases: number(shard.databases),
         bytes: number(shard.bytes),
         writes: number(shard.writes),
-        reads: number(shard.reads),
         common_lag: number(shard['common-lag']),
         nodes: shard.nodes.map(node_of),
     };
 }
 
-/* The counters are those of the leader, so they are comparable only while it stays the same. */
-function with_rates(shard, at_ms) {
+/* The counter is that of the leader, so it is comparable only while that stays the same. */
+function with_rate(shard, at_ms) {
     const before = listing.now?.shards[shard.id];
-    const is_comparable =
-        shard.leader && before?.leader === shard.leader && shard.writes >= before.writes && shard.reads >= before.reads;
-    const rate = (name) => (is_comparable ? (1000 * (shard[name] - before[name])) / (at_ms - listing.now.at_ms) : NaN);
+    const is_comparable = shard.leader && before?.leader === shard.leader && shard.writes >= before.writes;
 
-    return { ...shard, write_rate: rate('writes'), read_rate: rate('reads') };
+    return {
+        ...shard,
+        write_rate: is_comparable ? (1000 * (shard.writes - before.writes)) / (at_ms - listing.now.at_ms) : NaN,
+    };
 }
 
 export async function list_shards() {
@@ -77,7 +78,7 @@ export async function list_shards() {
         : {
               operator: all.operator,
               split: all.split && fields(all.split),
-              shards: all.shards.map((shard) => with_rates(shard_of(shard), at_ms)),
+              shards: all.shards.map((shard) => with_rate(shard_of(shard), at_ms)),
               idle: all.idle.map(node_of),
               spares: all.spares ?? [],
               is_idle_complete: number(all['idle-complete']) === 1,
@@ -100,7 +101,8 @@ export function uses_shards() {
     return is_sharded() || Boolean(now && (now.split || now.idle.length > 0 || now.shards.some(is_growing)));
 }
 
-export const is_down = (shard, node) => shard.is_reached && !node.is_connected && node.role !== 'assigned';
+export const is_down = (shard, node) =>
+    node.role !== 'assigned' && !(shard.is_reached ? node.is_connected : node.is_heard);
 
 const names_of = (nodes) => nodes.map((node) => node.name).join(', ');
 

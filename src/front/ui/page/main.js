@@ -1,7 +1,7 @@
 /* The frame of the page: which view is open (the address says so, after #), when it asks for news, who is logged in,
  * and the line that tells how the cluster is. */
 import { activity } from './activity.js';
-import { cluster, look, members, name_of, reachable } from './cluster.js';
+import { cluster, learn_pages, look, members, name_of, other_pages, reachable } from './cluster.js';
 import { console_view } from './console.js';
 import { h, show } from './dom.js';
 import { functions } from './functions.js';
@@ -36,59 +36,85 @@ const VIEWS =
 const VIEWS_OF_SHARD = [overview, activity, members_view];
 /* How soon to look again while something is wrong. */
 const SOON_MS = 1000;
+/* The status line is renewed at least this often. */
+const STATE_MS = 5000;
+/* A view whose answer is overdue by this much is marked as outdated. */
+const LATE_MS = 2 * STATE_MS;
 
 const by_id = (id) => document.getElementById(id);
 const sections = new Map();
+const answered_ms = new Map(); /* view → when its last answer arrived */
+const failures = new Map(); /* view → why its last request got none */
 let view = null;
 let timer = 0;
 let is_asking = false,
     is_due = false;
 let leader_told = null; /* the leader that was announced last */
 let login_error = '';
+let is_entering = false;
 
 /* ---- the line that tells how the cluster is ---------------------------------------------------------------------- */
 
 function state_of_cluster() {
-    const { here, is_away, heard_ms } = cluster;
+    const { here, is_away } = cluster;
 
-    if (is_away)
-        return [
-            'bad',
-            heard_ms
-                ? `This node does not respond. The page shows data from ${clock(heard_ms)}. Retrying…`
-                : 'This node does not respond. Retrying…',
-        ];
+    if (is_away) return ['bad', 'This node does not respond. Retrying…'];
     if (!here) return ['', 'Connecting…'];
     const [there, all] = [reachable().length, members().length];
     const responding = all === 1 ? 'It is the only node.' : `${there} of ${all} nodes respond.`;
     const shard = is_sharded() ? `Shard ${here.shard} (of ${here.shards}): ` : '';
+    const lost = here.unreachable_shards ?? [];
+    const subject = lost.length === 1 ? `Shard ${lost} is` : `Shards ${lost.join(', ')} are`;
+    const others = lost.length > 0 ? `${subject} unavailable. ` : '';
 
-    if (!here.leader_id) return ['bad', `${shard}No leader: writes wait until one is elected. ${responding}`];
-    return [there < all ? 'warn' : 'good', `${shard}Node ${name_of(here.leader_id)} is the leader. ${responding}`];
+    if (!here.leader_id) return ['bad', `${others}${shard}No leader: writes wait until one is elected. ${responding}`];
+    return [
+        others ? 'bad' : there < all ? 'warn' : 'good',
+        `${others}${shard}Node ${name_of(here.leader_id)} is the leader. ${responding}`,
+    ];
 }
 
+const failure_of_view = () => (who() === null || cluster.is_away ? null : failures.get(view));
+
+function is_outdated() {
+    if (who() === null || !answered_ms.has(view)) return false;
+    return cluster.is_away || failures.has(view) || Date.now() - answered_ms.get(view) > view.every_ms + LATE_MS;
+}
+
+/* The rule for all views: the page shows what the last request answered, or why it did not. After a refusal the former
+ * contents are hidden. After another failure, or while an answer is overdue, they stay with their time. */
 function show_state() {
     const [kind, text] = state_of_cluster();
-    const leader = cluster.is_away ? 'away' : cluster.here?.leader_id;
+    const failure = failure_of_view();
+    const is_refused = failure?.why === 'refused';
+    const is_stale = !is_refused && is_outdated();
+    const leader = cluster.is_away
+        ? 'away'
+        : cluster.here && String([cluster.here.leader_id, cluster.here.unreachable_shards]);
+    const pages = cluster.is_away ? other_pages() : [];
 
-    show(by_id('state'), h('span', { class: `dot ${kind}`, 'aria-hidden': 'true' }), h('span', null, text));
-    if (leader !== undefined && leader !== leader_told) {
+    show(
+        by_id('state'),
+        h('span', { class: `dot ${failure ? 'bad' : kind}`, 'aria-hidden': 'true' }),
+        h('span', null, text),
+        failure &&
+            h('span', { class: 'bad' }, ` ${is_refused ? 'The node refuses this view: ' : ''}${failure.message}`),
+        is_stale && h('span', { class: 'warn' }, ` This view shows data from ${clock(answered_ms.get(view))}.`),
+    );
+    if (leader && leader !== leader_told) {
         /* Only a change is news to somebody who hears the page. */
         if (leader_told !== null) by_id('news').textContent = text;
         leader_told = leader;
     }
     show(
         by_id('elsewhere'),
-        cluster.is_away &&
-            cluster.pages.size > 0 && [
-                'Open this page on another node: ',
-                [...cluster.pages].map(([id, address]) => [
-                    h('a', { href: address, 'data-key': id }, `node ${name_of(id)}`),
-                    ' ',
-                ]),
-            ],
+        pages.length > 0 && [
+            'Open this page on another node: ',
+            pages.map(([id, href]) => [h('a', { href, 'data-key': id }, `node ${name_of(id)}`), ' ']),
+        ],
     );
-    document.body.classList.toggle('stale', cluster.is_away);
+    document.body.classList.toggle('stale', is_stale);
+    document.body.classList.toggle('refused', is_refused);
     show_choice();
 }
 
@@ -146,14 +172,20 @@ function show_login() {
 }
 
 async function enter(event) {
+    const password = by_id('login-password').value;
+
     event.preventDefault();
+    if (is_entering || who() !== null) return;
+    is_entering = true;
     try {
-        await log_in(by_id('login-user').value, by_id('login-password').value);
+        await log_in(by_id('login-user').value, password);
         by_id('login-password').value = '';
         login_error = '';
     } catch (failure) {
-        login_error = failure.message;
+        login_error =
+            password === '' && /^(NOAUTH|WRONGPASS)/.test(failure.message) ? 'Enter the password.' : failure.message;
     }
+    is_entering = false;
     show_login();
     if (who() !== null && claim_address()) {
         sections.get(view).querySelector('h1').focus();
@@ -191,38 +223,55 @@ function claim_address() {
 
 /* ---- asking for news --------------------------------------------------------------------------------------------- */
 
-async function ask() {
+async function refresh(asked) {
     const began_ms = Date.now();
 
-    await look();
-    show_state();
-    if (who() === null || cluster.is_away) return;
     try {
-        await view.refresh();
+        await asked.refresh();
         await confirm_login(began_ms); /* a view may have needed no request */
+        answered_ms.set(asked, Date.now());
+        failures.delete(asked);
+        show_state();
+        await learn_pages();
         if (tenant === null) await probe_shards();
     } catch (failure) {
         if (!failure.why) throw failure;
+        if (failure.why !== 'login') failures.set(asked, failure);
         if (failure.why === 'away') await look();
     }
+}
+
+async function ask(is_routine) {
+    const is_fresh = () => !failures.has(view) && Date.now() - answered_ms.get(view) < view.every_ms - SOON_MS;
+    const was_well = !cluster.is_away && cluster.here?.leader_id;
+
+    await look();
+    show_state();
+    if (who() === null || cluster.is_away || (is_routine && was_well && is_fresh())) return;
+    await refresh(view);
     show_state();
 }
 
-/* One at a time, and none while nobody looks. */
-async function ask_now() {
+/* One at a time, and none while nobody looks. A routine request leaves out a view that is not due. */
+async function ask_now(is_routine = false) {
     clearTimeout(timer);
     if (is_leaving()) return;
     if (is_asking || document.hidden) {
         is_due = is_asking;
         return;
     }
+    const watch = setInterval(show_state, SOON_MS); /* the answer may become overdue */
+
     is_asking = true;
     try {
-        await ask();
+        await ask(is_routine);
     } finally {
+        const pause_ms = cluster.is_away || !cluster.here?.leader_id ? SOON_MS : Math.min(STATE_MS, view.every_ms);
+
+        clearInterval(watch);
         is_asking = false;
         show_login();
-        timer = setTimeout(ask_now, is_due ? 0 : cluster.is_away || !cluster.here?.leader_id ? SOON_MS : view.every_ms);
+        timer = setTimeout(ask_now, is_due ? 0 : pause_ms, !is_due);
         is_due = false;
     }
 }
@@ -253,7 +302,7 @@ function open_view() {
         sections.get(next).querySelector('h1').focus({ preventScroll: true });
     }
     view = next;
-    show_choice();
+    show_state();
     next.open?.(new URLSearchParams(query));
     ask_now();
 }
@@ -268,10 +317,10 @@ async function start() {
     addEventListener('holdfast-login', show_login);
     addEventListener('holdfast-leave', remove_views);
     if (is_new()) await log_in().catch(() => {}); /* the form is there for everybody else */
-    else if (who() !== null) await confirm_login(Date.now()).catch(() => {}); /* before a view shows what it has kept */
+    else if (has_password()) await confirm_login(Date.now()).catch(() => {}); /* before a view shows what it has kept */
     addEventListener('hashchange', open_view);
-    addEventListener('holdfast-refresh', ask_now);
-    document.addEventListener('visibilitychange', ask_now);
+    addEventListener('holdfast-refresh', () => ask_now());
+    document.addEventListener('visibilitychange', () => ask_now());
     open_view();
     show_login();
 }

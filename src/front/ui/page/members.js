@@ -2,10 +2,12 @@
 import { at, cluster, learn, learn_members, name_of, reachable } from './cluster.js';
 import { h, show, table } from './dom.js';
 import { links_to_console } from './link.js';
-import { refusals } from './refusal.js';
+import { answered } from './refusal.js';
 import { error_of, number, parts as parts_of } from './reply.js';
 import { run } from './server.js';
 import { count, duration, size } from './text.js';
+
+const NO_COPIES = 'None. A member receives a copy of the state when it needs entries that the log no longer has.';
 
 let parts;
 
@@ -99,20 +101,24 @@ export const members_view = {
 
         show(
             parts.members,
-            table('Members', MEMBERS, learn_members(list), (m) => m.id, 'No member is known.'),
+            answered(
+                [list],
+                table('Members', MEMBERS, learn_members(list), (m) => m.id, 'No member is known.'),
+            ),
             changes,
-            refusals([list]),
         );
         show(
             parts.copies,
-            table(
-                'State transfers',
-                COPIES,
-                only_once(copies),
-                (c) => `${c.node}-${c.direction}-${c.member}`,
-                'None. A member receives a copy of the state when it needs entries that the log no longer has.',
+            answered(
+                infos,
+                table(
+                    'State transfers',
+                    COPIES,
+                    only_once(copies),
+                    (c) => `${c.node}-${c.direction}-${c.member}`,
+                    infos.some(error_of) ? 'None on the nodes that answered.' : NO_COPIES,
+                ),
             ),
-            refusals(infos),
         );
     },
 };

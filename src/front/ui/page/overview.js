@@ -12,7 +12,7 @@ import { site_figure, site_problems } from './site.js';
 import { lost_triggers, space_refusals, space_table } from './space.js';
 import { summary } from './summary.js';
 import { clock, duration, microseconds, moment, rough, shown, size } from './text.js';
-import { refusals } from './refusal.js';
+import { answered, refusals } from './refusal.js';
 
 const CHART_WIDTH = 330,
     GAP = 24;
@@ -95,8 +95,7 @@ function role_of(id) {
     return h('span', { class: `role ${role}` }, role);
 }
 
-const zone_of = (id) =>
-    infos.get(id)?.member_zone ?? parts_of(infos.get(cluster.here?.id)?.[`member${id}`] ?? '').zone;
+const zone_of = (id) => infos.get(id)?.member_zone ?? parts_of(infos.get(cluster.here?.id)?.[`member${id}`] ?? '').zone;
 
 const columns_of_nodes = () => [
     {
@@ -204,8 +203,11 @@ function show_all() {
     const shards = is_sharded() ? listing.now?.shards : null;
     const site = site_figure(leaders);
 
-    show(parts.summary, summary({ infos, ids: members(), leading: leading_info(), archive, shards, site }));
-    show(parts.space, space_table(space));
+    show(
+        parts.summary,
+        infos.size > 0 && summary({ infos, ids: members(), leading: leading_info(), archive, shards, site }),
+    );
+    show(parts.space, answered([space], space_table(space)));
     parts.archive.hidden = !archive;
     show(parts.archive, archive && table('Archive', ARCHIVE_COLUMNS, [archive], () => 'archive', ''));
     show(

@@ -157,8 +157,10 @@ const CLOSED = 'The connection was closed, which ended its transaction and its c
 let renewal = null;
 
 /* Returns {replies, state, token}. With `only_token`, the commands run on that connection or not at all. */
-async function exchange(commands, { connection = 'page', patience_ms = PATIENCE_MS, path = 'run', only_token = null }) {
-    const told = request_of(commands.map((c) => c.map((arg) => (typeof arg === 'number' ? String(arg) : arg))));
+async function exchange(commands, options) {
+    const { connection = 'page', patience_ms = PATIENCE_MS, path = 'run', only_token = null, in_root } = options;
+    const texts = commands.map((c) => c.map((arg) => (typeof arg === 'number' ? String(arg) : arg)));
+    const told = in_root ? { commands: texts } : request_of(texts);
     let token;
 
     function ask_node() {
@@ -188,7 +190,7 @@ async function exchange(commands, { connection = 'page', patience_ms = PATIENCE_
 }
 
 /* Runs commands, each an array of texts and numbers, in order; src/front/ui/reply.h describes the replies. Options:
- * connection, "page" or "sql"; patience_ms, where 0 means no limit. */
+ * connection, "page" or "sql"; patience_ms, where 0 means no limit; in_root, to bypass the tenant. */
 export const run = async (commands, options = {}) => (await exchange(commands, options)).replies;
 
 /* These two return what exchange() does, for the connection of the console. The first one runs nothing. */
@@ -196,9 +198,9 @@ export const look_at_console = (only_token) => exchange([], { connection: 'conso
 export const run_in_console = (command, only_token) =>
     exchange([command], { connection: 'console', patience_ms: 0, only_token });
 
-/* Ends a user's login that the node no longer knows, unless a request since that time has shown that it is valid. */
+/* Checks that the node still accepts the login, unless a request since that time has shown it. */
 export async function confirm_login(since_ms) {
-    if (has_password() && confirmed_ms < since_ms) await run([], { path: 'check' });
+    if (confirmed_ms < since_ms) await run([], { path: 'check' });
 }
 
 /* Returns whether one of the commands has a secret word, or the node does not tell. */

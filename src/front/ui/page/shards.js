@@ -76,7 +76,7 @@ const SHARDS = [
     { title: 'Databases', class: 'number', cell: if_reached((s) => count(s.databases)) },
     { title: 'Size', class: 'number', cell: if_reached((s) => size(s.bytes)) },
     { title: 'Writes/s', class: 'number', cell: (s) => rough(s.write_rate) },
-    { title: 'Reads/s', class: 'number', cell: (s) => rough(s.read_rate) },
+    { title: 'Reads/s', class: 'number', cell: (s) => rough(health.reports[s.id].read_rate) },
     { title: 'Leader', cell: (s) => s.leader ?? '–' },
     {
         title: 'Nodes',

@@ -4,7 +4,7 @@ import { listing } from './listing.js';
 import { fields, number, text_in } from './reply.js';
 import { shown, size } from './text.js';
 
-const KINDS = { keys: 'Keys', topics: 'Topics', tables: 'Tables', journal: 'Journal' };
+const KINDS = { keys: 'Keys', topics: 'Topics', tables: 'Tables', tenants: 'Tenants', journal: 'Journal' };
 
 const DISK = /^the disk of node ((\d+)(?: \([^)]*\))?)(?: of shard (\d+))?/;
 
@@ -51,15 +51,18 @@ function largest(list = []) {
 export function space_table(reply) {
     const space = fields(reply);
     const free = (kind) => (kind === 'tables' ? number(space['free-in-tables']) : 0);
+    const used = (kind) => `${size(number(space[kind]))}${free(kind) > 0 ? ` (${size(free(kind))} free)` : ''}`;
     const columns = [
         { title: 'Kind', class: 'titled', cell: (kind) => KINDS[kind] },
         {
             title: 'Size',
             class: 'number',
-            cell: (kind) => `${size(number(space[kind]))}${free(kind) > 0 ? ` (${size(free(kind))} free)` : ''}`,
+            cell: (kind) => (kind === 'tenants' ? h('span', { class: 'note' }, 'included above') : used(kind)),
         },
         { title: 'Largest', class: 'wide-on-phone', cell: (kind) => largest(space[`largest-${kind}`]) },
     ];
 
-    return 'refusals' in space && table('Space', columns, Object.keys(KINDS), (kind) => kind, '');
+    const kinds = Object.keys(KINDS).filter((kind) => kind !== 'tenants' || space['largest-tenants']?.length > 0);
+
+    return 'refusals' in space && table('Space', columns, kinds, (kind) => kind, '');
 }
