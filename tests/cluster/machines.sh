@@ -26,7 +26,7 @@ for word; do
         export HOLDFAST_GUARD_FILE=/var/lib/holdfast-guard/guard
         install -o holdfast -g holdfast -m 400 /etc/holdfast.conf /var/lib/credentials
         setsid setpriv --reuid holdfast --regid holdfast --clear-groups holdfastd --config /var/lib/credentials \
-            --dir /var/lib/holdfast >>/var/lib/log 2>&1 </dev/null &
+            --dir /var/lib/holdfast >>/var/lib/log 2>&1 </dev/null 3<&- &
         echo $! >/var/lib/pid
         ;;
     esac
@@ -60,12 +60,14 @@ make_machine() { # ADDRESS
     ssh "$1" "ip addr add $1/24 dev eth0 && ip link set eth0 up && systemctl start holdfast"
 }
 
-ssh() { # [-t] ADDRESS COMMAND
-    [ "$1" != -t ] || shift
+ssh() { # [-t | -T] ADDRESS COMMAND. Only with -T does the command get the standard input, which may be the shell's
+    local input=/dev/null
+    [ "$1" != -T ] || input=/dev/stdin
+    case $1 in -[tT]) shift ;; esac
     local home=$machines/$1
     shift
     nsenter --net --mount --uts --target "$(cat "$home/pid")" env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
-        ${HF_TEST_IO_THREADS:+HOLDFAST_IO_THREADS=$HF_TEST_IO_THREADS} sh -c "cd '$home/home' && $*" </dev/null
+        ${HF_TEST_IO_THREADS:+HOLDFAST_IO_THREADS=$HF_TEST_IO_THREADS} sh -c "cd '$home/home' && $*" <$input
 }
 
 scp() { # -qr FOLDER ADDRESS:

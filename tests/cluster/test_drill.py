@@ -71,10 +71,10 @@ class Drill(Sites):
             assert machine.dir in command, command
             machine.stop()
             code, output, errors = tool(*shlex.split(command)[1:])
-            assert code == 0, output + errors
+            assert code == 0 and "drill: Start" in output and "WARNING" not in errors, output + errors
             machine.start()
         wait_for("the copies to serve", lambda: all(node.is_ready() for node in self.nodes), every=0.2)
-        self.follow("holdfast rebalance --server")
+        assert "drill: Done" in self.follow("holdfast rebalance --server")
 
 
 def layout(c):

@@ -332,11 +332,30 @@ def test_the_old_site_is_repaired_with_its_machines_certificates():
         assert [[name for name, _ in shard] for shard in c.roles()] == [["east1", "west1", "west2", "west3"]] * 2
 
 
+def rehearse(shell, copies):
+    """In a subshell, which keeps the variables of the drill."""
+    pairs = " ".join(f"west{i + 1}={host}" for i, host in enumerate(copies))
+    *commands, choose, finish = pasted(shell.run(f"holdfast setup --drill {pairs}")).splitlines()
+    assert shell.run("\n".join(commands[:3])).count("drill: the node has started") == 3
+
+    def run(command):
+        return shell.run("(" + "\n".join([*commands[3:], command]) + ")")
+
+    lines = run(f"{choose} 2>errors").splitlines()
+    assert sorted(lines[::2]) == [f"# west{i}, the drill's copy" for i in (1, 2, 3)], (lines, shell.run("cat errors"))
+    for name, command in zip(lines[::2], lines[1::2]):
+        assert "drill: Start the nodes" in shell.run(f"ssh {copies[int(name[6]) - 1]} {shlex.quote(command)}")
+    wait_for("the copies", lambda: run("holdfast cli GET greeting") == "hello", every=0.5)
+    said = run(finish)
+    assert "drill: Done: 2 shards of 3 voters" in said, said
+    assert run("holdfast cli SET greeting drill") == "OK"
+
+
 def test_machines_of_setup():
-    """With the service, a password, TLS, two shards, and join addresses that are lost."""
+    """With the service, a password, TLS, two shards, and join addresses that are lost. A drill comes first."""
     only_in_full()
-    hosts = [f"10.0.0.{i}" for i in range(1, 7)]
-    with machines(*hosts) as shell:
+    hosts, copies = [f"10.0.0.{i}" for i in range(1, 7)], [f"10.0.0.{i}" for i in range(7, 10)]
+    with machines(*hosts, *copies) as shell:
         def holds(command):
             return shell.run(f"{command} >/dev/null 2>&1 && echo yes") == "yes"
 
@@ -348,6 +367,8 @@ def test_machines_of_setup():
         wait_for("six learners", lambda: holds("holdfast rebalance") and shell.run(
             "holdfast shard list").count("(learner)") == 6, every=1)
         wait_for("a healthy cluster", lambda: holds("holdfast status"), every=0.5)
+        rehearse(shell, copies)
+        wait_for("a healthy cluster after the drill", lambda: holds("holdfast status"), every=0.5)
         for host in hosts[:3]:
             shell.run(f"ssh {host} systemctl stop holdfast")
         lines = shell.run(f"ssh {hosts[3]} sudo holdfast rebalance --lost {EAST} 2>errors").splitlines()

@@ -182,6 +182,48 @@ def test_restore_an_archive_with_all_settings():
         assert you.on(B, "ls -A") == "" and you.on(B, "cat /etc/holdfast/archive.key") == you.run("cat key")
 
 
+def test_a_drill_with_a_password_tls_and_a_directory_of_topics():
+    with machines(A, B, C) as shell:
+        you = Operator(shell)
+        for machine in A, B:
+            you.on(machine, "install -d -o holdfast '/var/backups/the topics'")
+        you.setup(f"holdfast setup --tls east1={A} --processes 2 --set 'topics-dir=/var/backups/the topics'")
+        assert "no second site" in shell.run(f"holdfast setup --drill east1={C}")
+        wait_for("a topic", lambda: shell.run("holdfast cli HF.TOPIC CREATE t") == "OK")
+        you.run("seq 20000 | holdfast produce t")
+        shell.run(pasted(you.run(f"holdfast setup --add --learners west1={B}")))
+        wait_for("a current learner", lambda: "1 of 1 learners are current" in shell.run(
+            "holdfast rebalance; holdfast status"), every=0.2)
+        members = [(m["id"], m["role"]) for m in you.members(A)]
+        for words, problem in ((f"west1={A}", "belongs to production"), ("west1=spare", "needs an IP address"),
+                               (f"west2={C}", "no machine 'west2'"), (C, "MACHINE=ADDRESS"),
+                               (f"west1={C} east1={D}", "and no others")):
+            assert problem in shell.run(f"holdfast setup --drill {words}")
+
+        for number in 1, 2:  # the second drill finds the data of the first
+            copy, *variables, choose = pasted(you.run(f"holdfast setup --drill west1={C}")).splitlines()
+            assert f"drill~{number}" in copy
+            if number == 1:
+                # An address that leads to production costs it nothing, and a copy that is cut short is not started.
+                assert "has the data of another node" in shell.run(copy.replace(C, A))
+                assert "the copy is incomplete" in shell.run(copy.replace(" | ", " | head -c 10240 | "))
+            said = you.run(copy)
+            assert "drill: the node has started" in said and "earlier drill" in said, said
+            you.run("\n".join(variables))
+            comment, command = you.run(f"{choose} 2>errors").splitlines()
+            assert comment == "# west1, the drill's copy"
+            assert all(line.startswith("holdfast: drill: ") for line in you.run("cat errors").splitlines())
+            assert "drill: recovered" in you.on(C, command)
+            wait_for("the copy", lambda: shell.run("holdfast cli PING") == "PONG")
+            assert you.run("holdfast cli GET greeting\nholdfast cli SET greeting drill") == "hello\nOK"
+            assert "DRILL" in shell.run("holdfast status")
+            assert you.run("holdfast consume t | tail -n 1") == "20000"
+        log = you.on(C, "cat /var/lib/log")
+        assert "node=drill:west1-1" in log and "node=west1" not in log
+        assert you.on(B, "holdfast cli GET greeting") == "hello"
+        assert [(m["id"], m["role"]) for m in you.members(A)] == members
+
+
 def test_local_credentials_stay_with_the_local_node():
     with machines(A) as shell:
         you = Operator(shell)

@@ -6,6 +6,7 @@
 #include "base/fs.h"
 
 #define HF_DRILL_MARK          "drill.mark"
+#define HF_DRILL_LOG_PREFIX    "drill:" /* before the name of a copy, which is that of its original */
 #define HF_DRILL_ADDRESS_BYTES 272u
 
 /* Makes this process a node of a drill; call it before any node is opened. `pairs` is "ORIGINAL=COPY,...", where each

@@ -3,6 +3,7 @@
 #include "server/server.h"
 
 #include "base/diskwait.h"
+#include "base/drill.h"
 #include "base/fs_guard.h"
 #include "base/log.h"
 #include "base/loopwork.h"
@@ -151,7 +152,7 @@ static int start(int argc, char **argv)
     enum hf_config_want want;
     enum hf_log_level level = HF_LOG_INFO_LEVEL;
     char err[HF_CONFIG_ERROR_BYTES], digits[32] = "";
-    const char *prefix;
+    char prefix[64];
     int code;
 
     if (hf_config_load(&s.config, argc, argv, &want, err, sizeof err) < 0) {
@@ -174,7 +175,8 @@ static int start(int argc, char **argv)
     }
     if (s.config.id != 0)
         snprintf(digits, sizeof digits, "%" PRIu64, s.config.id);
-    prefix = *s.config.name ? s.config.name : digits;
+    snprintf(prefix, sizeof prefix, "%s%s", *s.config.drill ? HF_DRILL_LOG_PREFIX : "",
+             *s.config.name ? s.config.name : digits);
     hf_log_level_parse(s.config.log_level, &level);
     if (!hf_log_open(*s.config.log_file ? s.config.log_file : NULL, level, strcmp(s.config.log_format, "json") == 0,
                      prefix)) {

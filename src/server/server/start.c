@@ -373,6 +373,14 @@ static void audit_offline_change(struct hf_server *s)
         &(struct hf_audit_event){.kind = HF_AUDIT_RESTORE, .command = command, .index = note.index, .term = note.term});
 }
 
+static void name_the_log(const char *name)
+{
+    char *prefix = hf_asprintf("%s%s", hf_drill_is_on() ? HF_DRILL_LOG_PREFIX : "", name);
+
+    hf_log_set_prefix(prefix);
+    hf_free(prefix);
+}
+
 /* A joining node gets its id and name from the cluster. */
 static void on_name_timer(struct hf_timer *timer)
 {
@@ -384,7 +392,7 @@ static void on_name_timer(struct hf_timer *timer)
         s->env->timer_start(s->env, timer, NAME_POLL_MS);
         return;
     }
-    hf_log_set_prefix(st.name);
+    name_the_log(st.name);
     HF_LOG_INFO("main", "node id assigned", "id=%" PRIu64 " name=%s", st.node_id, st.name);
 }
 
@@ -467,7 +475,7 @@ static void begin_serving(struct hf_server *s)
 
     hf_consensus_status(hf_replica_consensus(s->node), &st);
     if (st.node_id != 0)
-        hf_log_set_prefix(st.name);
+        name_the_log(st.name);
     audit_offline_change(s);
     /* The node began alone, was recovered or lost the others, which do not join by themselves. */
     if (st.is_formed && st.n_members == 1 && strchr(s->config.peers, ',') != NULL)

@@ -3,6 +3,7 @@
 #include "data/offline.h"
 
 #include "base/crashpoint.h"
+#include "base/drill.h"
 #include "base/mem.h"
 #include "command/stored_map.h"
 #include "common/common.h"
@@ -18,6 +19,7 @@
 #include "replay/replay.h"
 #include "script/script.h"
 #include "tool/options.h"
+#include "uv/uv_env.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -195,7 +197,7 @@ static void print_result(const struct recovery *r, uint64_t node_id)
 {
     struct hf_buf out = {0};
 
-    hf_buf_printf(&out, "recovered: node %" PRIu64 " is the only voter now.%s\n\n", node_id,
+    hf_buf_printf(&out, "%srecovered: node %" PRIu64 " is the only voter now.%s\n\n", hf_tool_drill_prefix(), node_id,
                   r->plan ? "" : " Start it as before; wipe the others with\nholdfast repair before they join it.");
     if (r->discard.index != 0) {
         char *path = hf_discard_path(&r->discard);
@@ -269,7 +271,9 @@ static int print_loss(struct recovery *r, const struct hf_offline_summary *s, ch
             return HF_E_IO;
         }
     }
-    fprintf(stderr, "\nWARNING: writes that this node lacks will be lost.\n");
+    fprintf(stderr, *hf_tool_drill_prefix()
+                        ? "\ndrill: the following applies only to the copies. Production loses nothing.\n"
+                        : "\nWARNING: writes that this node lacks will be lost.\n");
     hf_tool_print_wrapped(stderr, why);
     fprintf(stderr, "\n");
     return 0;
@@ -359,6 +363,7 @@ int hf_tool_recover(struct hf_tool *tool, int argc, char **argv)
         HF_FENCE_OPTIONS(&r.options),
         {0},
     };
+    struct hf_fs fs;
     int code;
 
     for (int i = 1; i < argc; i++) {
@@ -380,6 +385,9 @@ int hf_tool_recover(struct hf_tool *tool, int argc, char **argv)
         return hf_tool_fail(HF_TOOL_USAGE, "--plan cannot be combined with options for a single node");
     if (!hf_fence_check_options(&r.options))
         return HF_TOOL_USAGE;
+    hf_uv_fs_init(&fs);
+    if (hf_drill_is_copy(&fs, r.dir))
+        hf_tool_enter_drill();
     hf_commands_init();
     if (!hf_script_reserve())
         return hf_tool_fail(HF_TOOL_FAILED, "cannot reserve the addresses that scripts need; check ulimit -v");

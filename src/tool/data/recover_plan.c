@@ -52,8 +52,8 @@ static int await_successor(struct hf_fs *fs, const struct node *n, bool dry_run)
         hf_tool_keep_owner(n->dir);
     if (rc != 0)
         return hf_tool_fail(HF_TOOL_FAILED, "cannot write to %s: %s", n->dir, hf_strerror(rc));
-    printf("%s %s its data until the recovered node at %s serves, and then rejoin as a learner.\n", n->dir,
-           dry_run ? "would keep" : "will keep", n->choice.action);
+    printf("%s%s %s its data until the recovered node at %s serves, and then rejoin as a learner.\n",
+           hf_tool_drill_prefix(), n->dir, dry_run ? "would keep" : "will keep", n->choice.action);
     return HF_TOOL_OK;
 }
 
@@ -122,6 +122,7 @@ int hf_recover_plan(const char *machine_dir, const char *plan, bool dry_run,
     }
     hf_tool_world_close(&world);
     if (code == HF_TOOL_OK && !dry_run)
-        printf("Start the nodes of this machine. When all machines are done, run holdfast rebalance.\n");
+        printf("%sStart the nodes of this machine. When all machines are done, run holdfast rebalance.\n",
+               hf_tool_drill_prefix());
     return code;
 }

@@ -106,6 +106,8 @@ static void ask(struct rescue *r, const char *address)
         hf_info_text(info, "data_dir", s->dir, sizeof s->dir);
         s->is_leader = hf_slice_is(hf_info_field(info, "raft_state"), "leader");
         s->shard = (uint32_t)hf_info_number(info, "shard");
+        if (hf_info_number(info, "raft_drill") != 0)
+            hf_tool_enter_drill();
         add_siblings(r, s, address);
     }
     if (!*s->name || !(*s->awaited || read_position(position, &s->choice)) || s->shard >= HF_SHARDS_MAX) {
@@ -297,8 +299,8 @@ static void print_command(const struct survivor *s)
     hf_buf_printf(&line, " --plan %016" PRIx64 " --yes%s", s->choice.plan,
                   is_service ? "; sudo systemctl start holdfast" : "");
     hf_tool_put_printable(&out, hf_slice_str(s->machine));
-    printf("# %.*s%s\n%.*s\n", (int)out.len, (char *)out.data, is_service ? "" : ", while its nodes are stopped",
-           (int)line.len, (char *)line.data);
+    printf("# %.*s%s%s\n%.*s\n", (int)out.len, (char *)out.data, *hf_tool_drill_prefix() ? ", the drill's copy" : "",
+           is_service ? "" : ", while its nodes are stopped", (int)line.len, (char *)line.data);
     hf_buf_free(&line);
     hf_buf_free(&out);
 }
@@ -322,8 +324,9 @@ static bool carry_out(struct rescue *r)
             print_command(s);
     }
     fflush(stdout);
-    hf_tool_error("Keep the lost machines from starting. Run each command on its machine, in any order, and then "
-                  "holdfast rebalance. The last writes of the lost site may be missing%s",
+    hf_tool_error("%s, in any order, and then holdfast rebalance. The last writes of the lost site may be missing%s",
+                  *hf_tool_drill_prefix() ? "Leave production running. Run each command on the copy of its machine"
+                                          : "Keep the lost machines from starting. Run each command on its machine",
                   r->n_shards > 1 ? ", and the shards may be at different moments" : "");
     return true;
 }

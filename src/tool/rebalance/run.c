@@ -253,8 +253,8 @@ static void print_result(const struct run *r)
         printf("%sNothing was changed.\n",
                r->plan.steps[0].kind == REBALANCE_AWAIT ? "Further steps depend on its result. " : "");
     else
-        printf("%s: %" PRIu32 " shard%s of %" PRIu32 " voters.%s\n", r->n_done != 0 ? "Done" : "Nothing to do",
-               n_shards, n_shards == 1 ? "" : "s", r->plan.n_voters,
+        printf("%s%s: %" PRIu32 " shard%s of %" PRIu32 " voters.%s\n", hf_tool_drill_prefix(),
+               r->n_done != 0 ? "Done" : "Nothing to do", n_shards, n_shards == 1 ? "" : "s", r->plan.n_voters,
                n_shards == 1 && o->goal.n_shards == 0 && !*o->goal.without && !*o->goal.votes_to
                    ? " The first split requires --shards."
                    : "");

@@ -313,6 +313,17 @@ static void warn_of_files(struct hf_setup *s, const struct hf_setup_machine *m, 
     }
 }
 
+/* The advertised addresses, and the collector of traces, are production's. */
+static void isolate(const struct hf_setup_machine *m, struct hf_setup_settings *settings)
+{
+    for (const struct hf_setup_setting *x = settings->first; x; x = x->next) {
+        if (strstr(x->name, "advertise") || strstr(x->name, "otlp-"))
+            hf_setup_put(settings, &(struct hf_setup_setting){.name = x->name});
+        else if (x->text && x->is_listen && *x->value && !hf_address_is_loopback(x->value))
+            put_address(settings, x->name, m->host, (uint64_t)hf_address_port(x->value));
+    }
+}
+
 void hf_setup_settings_of(struct hf_setup *s, const struct hf_setup_machine *m, const char *domain,
                           struct hf_setup_settings *out, struct hf_setup_settings *former)
 {
@@ -344,6 +355,8 @@ void hf_setup_settings_of(struct hf_setup *s, const struct hf_setup_machine *m, 
         put(out, "protected-mode", "no");
     if (strcmp(domain, HF_DOMAIN_DEFAULT) != 0)
         put(out, "tls-peer-domain", domain);
+    if (s->task == HF_SETUP_DRILL)
+        isolate(m, out);
     hf_setup_free_settings(&edits);
 }
 

@@ -136,8 +136,8 @@ bool hf_setup_certify(const struct hf_setup_machine *m, const struct hf_issuer *
     return ok;
 }
 
-static bool write_folder(struct hf_setup *s, const struct hf_setup_machine *m, const struct hf_issuer *issuer,
-                         char *why, size_t why_size)
+bool hf_setup_write_folder(struct hf_setup *s, const struct hf_setup_machine *m, const struct hf_issuer *issuer,
+                           char *why, size_t why_size)
 {
     struct hf_setup_settings settings = {0}, former = {0};
     struct hf_buf script = {0};
@@ -187,7 +187,7 @@ static bool rename_folder(const struct hf_setup *s, const struct hf_setup_machin
     return is_missing;
 }
 
-static bool write_password(const struct hf_setup *s, char *why, size_t why_size)
+bool hf_setup_write_password(const struct hf_setup *s, char *why, size_t why_size)
 {
     char path[HF_SETUP_PATH_BYTES];
     struct hf_buf text = {0};
@@ -222,9 +222,9 @@ static bool write_folders(struct hf_setup *s, char *why, size_t why_size)
     }
     if (!hf_issuer_open(&issuer, s->dir, NULL, HF_CERTIFICATE_DAYS_DEFAULT, why, why_size))
         return false;
-    ok = !is_new || !*s->password || write_password(s, why, why_size);
+    ok = !is_new || !*s->password || hf_setup_write_password(s, why, why_size);
     for (i = 0; i < s->n && ok; i++)
-        ok = s->machines[i].is_written || write_folder(s, &s->machines[i], &issuer, why, why_size);
+        ok = s->machines[i].is_written || hf_setup_write_folder(s, &s->machines[i], &issuer, why, why_size);
     hf_issuer_close(&issuer);
     if (ok && hf_setup_save(s, why, why_size))
         return true;

@@ -1,6 +1,7 @@
 /* install.c: generates the script that installs a node on a machine. See setup.h. Text from the user goes into separate
  * files or is quoted, except for the host and the name, which contain no characters that are special to a shell. */
 #include "base/address.h"
+#include "base/drill.h"
 #include "setup/setup.h"
 #include "tool/tools.h"
 
@@ -20,10 +21,14 @@ static const char functions[] =
     "now=$(date +%Y%m%d-%H%M%S)\n"
     "next=$certificates/next.conf last=$certificates/installed.conf\n"
     "unit=/etc/systemd/system/holdfast.service.d/setup.conf\n"
-    "was_active=no\n"
+    "was_active=no prefix=\n"
+    "if [ $task = drill ]; then # the standard input is the copy, which no other command may read\n"
+    "    prefix='drill: '\n"
+    "    exec 3<&0 </dev/null\n"
+    "fi\n"
     "\n"
     "say() {\n"
-    "    printf '%s\\n' \"$(hostname): $*\"\n"
+    "    printf '%s\\n' \"$(hostname): $prefix$*\"\n"
     "}\n"
     "fail() {\n"
     "    say \"$@\" >&2\n"
@@ -118,6 +123,8 @@ static const char examine_data[] =
     "unused=\n"
     "if { [ $task = restore ] || [ $task = replace ]; } && [ $is_ours = yes ]; then\n"
     "    unused=\"the data of the former node\"\n"
+    "elif [ $task != again ] && [ -e \"$data/" HF_DRILL_MARK "\" ]; then\n"
+    "    unused=\"the copy of an earlier drill\"\n"
     "elif [ -e \"$data/identity\" ]; then\n"
     "    state=$(holdfast inspect --json --quick --dir \"$data\" ${topics:+--topics-dir \"$topics\"}) ||\n"
     "        fail \"$data is not a valid data directory: see above\"\n"
@@ -179,6 +186,15 @@ static const char replace_data[] =
     "    done\n"
     "    sync -f \"$data\" ${topics:+\"$topics\"}\n"
     "    say \"the backup is restored\"\n"
+    "fi\n"
+    "if [ $task = drill ]; then # the marks come first, so that a copy is never without them\n"
+    "    for dir in \"$data\" ${topics:+\"$topics\"}; do\n"
+    "        install -d -o holdfast -g holdfast -m 700 \"$dir\"\n"
+    "        install -o holdfast -g holdfast -m 600 /dev/null \"$dir/" HF_DRILL_MARK "\"\n"
+    "    done\n"
+    "    tar -x -i --strip-components 1 -C \"$data\" data end ${topics:+-C \"$topics\" topics} <&3 ||\n"
+    "        fail \"the copy is incomplete; run the same command again\"\n"
+    "    chown -R holdfast:holdfast \"$data/\" ${topics:+\"$topics/\"}\n"
     "fi\n"
     "\n";
 
@@ -250,6 +266,8 @@ static const char *task_of(const struct hf_setup *s, const struct hf_setup_machi
 {
     if (hf_setup_restores_on(s, m))
         return "restore";
+    if (s->task == HF_SETUP_DRILL)
+        return "drill";
     if (s->task == HF_SETUP_RESTORE || s->task == HF_SETUP_REPLACE)
         return "replace";
     return m->is_joining ? "add" : "form";
@@ -299,7 +317,7 @@ static void put_members(const struct hf_setup *s, struct hf_buf *out)
     const char *between = "";
 
     for (uint32_t i = 0; i < s->n; i++) {
-        if (!s->machines[i].is_written)
+        if (!s->machines[i].is_written || s->task == HF_SETUP_DRILL)
             continue;
         hf_address_join(address, sizeof address, s->machines[i].host, (unsigned)s->port);
         hf_buf_printf(out, "%s%s", between, address);

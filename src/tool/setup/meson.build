@@ -3,6 +3,7 @@ sources = files(
   'certificates.c',
   'certify.c',
   'choice.c',
+  'drill.c',
   'files.c',
   'install.c',
   'issuer.c',

@@ -67,7 +67,7 @@ static void put_stop(struct hf_buf *out, const struct hf_setup_machine *m)
         hf_buf_printf(out, "  ssh -t %s sudo systemctl disable --quiet --now holdfast\n", m->host);
 }
 
-static void put_variables(struct hf_buf *out, const struct hf_setup *s)
+void hf_setup_put_variables(struct hf_buf *out, const struct hf_setup *s)
 {
     char address[HF_SETUP_ADDRESS_BYTES], path[HF_SETUP_PATH_BYTES], absolute[PATH_MAX];
 
@@ -98,7 +98,7 @@ static void put_removal(struct hf_buf *out, const struct hf_setup *s)
     hf_buf_printf(out, s->n_former > 1 ? "Take the machines out of the cluster:\n"
                        : must_move     ? "Move its shards to the other machines:\n"
                                        : "Remove the node from the cluster:\n");
-    put_variables(out, s);
+    hf_setup_put_variables(out, s);
     if (must_move)
         hf_buf_printf(out, "  holdfast rebalance --without %s\n", s->former_machines);
     for (const struct hf_setup_machine *m = s->former; !must_move && m < s->former + s->n_former; m++) {
@@ -165,7 +165,7 @@ static void put_installation(struct hf_buf *out, const struct hf_setup *s)
         if (!s->machines[i].is_written || s->task == HF_SETUP_PROCESSES)
             hf_setup_put_install(out, s, &s->machines[i], s->machines[i].name);
     hf_buf_printf(out, s->task == HF_SETUP_FORM ? "\nThen write:\n" : "\nThen check the cluster:\n");
-    put_variables(out, s);
+    hf_setup_put_variables(out, s);
     hf_buf_printf(out, s->task == HF_SETUP_FORM ? "  holdfast cli SET greeting hello\n" : "  holdfast status\n");
     hf_setup_print_scraper(s, out);
     if (s->processes != 0)

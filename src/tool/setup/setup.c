@@ -31,7 +31,6 @@
 #define HTTP_PORT   8379
 #define RESERVE     "1gb" /* disk-reserve-for-keys of a new cluster */
 #define ARCHIVE_KEY HF_SERVICE_CERTIFICATES "/archive.key"
-#define VOTERS      3u /* that holdfast rebalance gives a restored shard */
 #define SEPARATORS  ", \t\r\n"
 
 static void print_help(void)
@@ -39,6 +38,7 @@ static void print_help(void)
     printf("usage: holdfast setup [NAME=]ADDRESS ... [--out DIR]\n"
            "       holdfast setup --add [--learners] [NAME=]ADDRESS ...\n"
            "       holdfast setup --replace MACHINE [ADDRESS] | --remove MACHINE,...\n"
+           "       holdfast setup --drill MACHINE=ADDRESS ...\n"
            "       holdfast setup --processes N\n"
            "       holdfast setup --renew | --rotate-ca [--clients-ready] [--days N]\n"
            "       holdfast setup --restore BACKUP|ARCHIVE [[NAME=]ADDRESS ...]\n\n"
@@ -55,6 +55,8 @@ static void print_help(void)
            "      --replace MACHINE       replace this machine (its name or address in DIR) with a new node of the\n"
            "                              same name, at ADDRESS or at the same address\n"
            "      --remove MACHINE,...    remove these machines from the cluster\n"
+           "      --drill                 rehearse the loss of all other machines, on copies of these learner\n"
+           "                              machines at new IP addresses. Production keeps running\n"
            "      --renew                 install new certificates on all machines through ssh, without a restart\n"
            "      --rotate-ca             likewise, and replace the certificate authority (CA). Repeat it after an\n"
            "                              interruption. If clients use TLS, it pauses until they trust the new CA\n"
@@ -319,6 +321,47 @@ static bool change_machines(struct hf_setup *s, const struct call *c)
     return s->task == HF_SETUP_RESTORE ? restore_machines(s, c) : add_all(s, c);
 }
 
+/* MACHINE=ADDRESS */
+static bool add_copy(struct hf_setup *s, char *word, struct hf_setup_machine *copies, uint32_t n)
+{
+    char *host = strchr(word, '=');
+    const struct hf_setup_machine *original;
+
+    if (!host)
+        return refuse(word, strlen(word), "--drill needs a machine and the address of its copy, as MACHINE=ADDRESS");
+    *host++ = 0;
+    original = find_machine(s, word);
+    if (!original)
+        return hf_tool_fail(false, "%s has no machine '%s'", s->dir, word);
+    copies[n] = *original;
+    if (find_machine(s, host))
+        return refuse(host, strlen(host), "this machine belongs to production");
+    if (!set_host(s, &copies[n], host, strlen(host)))
+        return false;
+    if (!hf_setup_is_address(copies[n].host)) /* with a name, the node would have to advertise it */
+        return refuse(host, strlen(host), "a copy needs an IP address");
+    for (uint32_t i = 0; i < n; i++)
+        if (strcmp(copies[i].name, original->name) == 0 || strcmp(copies[i].host, copies[n].host) == 0)
+            return hf_tool_fail(false, "%s or %s is listed twice", word, host);
+    return true;
+}
+
+static int prepare_drill(struct hf_setup *s, const struct call *c)
+{
+    static struct hf_setup_machine copies[HF_SETUP_MACHINES_MAX];
+    uint32_t n = (uint32_t)c->n_words;
+
+    hf_tool_enter_drill();
+    if (!s->has_learners)
+        return hf_tool_fail(HF_TOOL_FAILED, "%s has no second site to copy: add one with --add --learners", s->dir);
+    if (n == 0 || n >= s->n)
+        return hf_tool_fail(HF_TOOL_USAGE, "give MACHINE=ADDRESS for each machine of the second site, and no others");
+    for (uint32_t i = 0; i < n; i++)
+        if (!add_copy(s, c->words[i], copies, i))
+            return HF_TOOL_USAGE;
+    return hf_setup_drill(s, copies, n);
+}
+
 /* ---- the password ------------------------------------------------------------------------------------------ */
 
 static bool choose_password(struct hf_setup *s, const struct call *c)
@@ -487,7 +530,7 @@ static int check_backup_set(struct hf_setup *s)
 static bool make_room_for_shards(struct hf_setup *s)
 {
     uint32_t restored = (s->n_shards + s->n - 1) / s->n;
-    uint32_t wanted = ((s->n < VOTERS ? s->n : VOTERS) * s->n_shards + s->n - 1) / s->n + 1;
+    uint32_t wanted = ((s->n < HF_SETUP_VOTERS ? s->n : HF_SETUP_VOTERS) * s->n_shards + s->n - 1) / s->n + 1;
     char digits[16];
 
     if (restored > HF_PROCESSES_MAX)
@@ -545,12 +588,14 @@ static bool take_task(const struct hf_option *option, char *value)
                               : strcmp(option->name, "--replace") == 0   ? HF_SETUP_REPLACE
                               : strcmp(option->name, "--renew") == 0     ? HF_SETUP_RENEW
                               : strcmp(option->name, "--rotate-ca") == 0 ? HF_SETUP_ROTATE
+                              : strcmp(option->name, "--drill") == 0     ? HF_SETUP_DRILL
                               : strcmp(option->name, "--remove") == 0    ? HF_SETUP_REMOVE
                                                                          : HF_SETUP_RESTORE;
 
     (void)value;
     if (s->task != HF_SETUP_FORM && (s->task != HF_SETUP_ADD || task != HF_SETUP_ADD))
-        return hf_tool_fail(false, "give only one of --add, --replace, --remove, --restore, --renew and --rotate-ca");
+        return hf_tool_fail(false,
+                            "give only one of --add, --replace, --remove, --restore, --drill, --renew and --rotate-ca");
     s->task = task;
     return true;
 }
@@ -609,6 +654,8 @@ static int run(struct hf_setup *s, struct call *c)
         return code;
     if (is_renewal(s))
         return hf_setup_renew(s, c->days != 0 ? (uint32_t)c->days : HF_CERTIFICATE_DAYS_DEFAULT, c->are_clients_ready);
+    if (s->task == HF_SETUP_DRILL)
+        return prepare_drill(s, c);
     if (!complete_settings(s, c))
         return HF_TOOL_FAILED;
     s->port = s->port ? s->port : PORT;
@@ -642,6 +689,7 @@ int hf_tool_setup(struct hf_tool *tool, int argc, char **argv)
         {"--replace", .text = &call.machine, .take = take_task, .data = &setup},
         {"--remove", .text = &call.machine, .take = take_task, .data = &setup},
         {"--restore", .text = &setup.backup, .take = take_task, .data = &setup},
+        {"--drill", .take = take_task, .data = &setup},
         {"--renew", .take = take_task, .data = &setup},
         {"--rotate-ca", .take = take_task, .data = &setup},
         {"--clients-ready", .flag = &call.are_clients_ready},

@@ -10,6 +10,7 @@
  *   install.c     the script in each folder
  *   newer.c       keeps that script from installing outdated certificates
  *   renew.c       new certificates, and a new authority, for the running cluster
+ *   drill.c       copies of the machines of one site
  *   processes.c   machines that run several nodes
  *   prometheus.c  the scrape job and its user
  *   next.c        the commands that the user runs next */
@@ -34,6 +35,7 @@
 #define HF_SETUP_SCRAPER        "holdfast-metrics" /* the user of that job */
 #define HF_SETUP_LEARNER        "join-as-learner"
 #define HF_SETUP_MACHINES_MAX   128u /* with the setting processes; otherwise HF_MEMBERS_MAX */
+#define HF_SETUP_VOTERS         3u   /* that holdfast rebalance gives a restored or recovered shard */
 #define HF_SETUP_HOST_BYTES     253
 #define HF_SETUP_ADDRESS_BYTES  (HF_SETUP_HOST_BYTES + 16)
 #define HF_SETUP_PASSWORD_BYTES 128
@@ -50,7 +52,8 @@ enum hf_setup_task {
     HF_SETUP_RESTORE,
     HF_SETUP_PROCESSES,
     HF_SETUP_RENEW,
-    HF_SETUP_ROTATE
+    HF_SETUP_ROTATE,
+    HF_SETUP_DRILL
 };
 
 struct hf_setup_machine {
@@ -126,6 +129,10 @@ bool hf_setup_replace_file(const struct hf_setup *s, const char *name, mode_t mo
 /* Renames the folders of former machines and writes the missing ones, or changes nothing. Prints an error and returns
  * false on failure. */
 bool hf_setup_write(struct hf_setup *s);
+/* Writes the folder of one machine, or DIR/password. */
+bool hf_setup_write_folder(struct hf_setup *s, const struct hf_setup_machine *m, const struct hf_issuer *issuer,
+                           char *why, size_t why_size);
+bool hf_setup_write_password(const struct hf_setup *s, char *why, size_t why_size);
 /* Reads the settings in the folders of the loaded machines. Prints an error and returns false if one is invalid. */
 bool hf_setup_read_known(struct hf_setup *s);
 /* Fills `out` with the settings of a new machine, and `former` with those for HF_SETUP_FORMER, if any. */
@@ -168,6 +175,11 @@ bool hf_setup_certify(const struct hf_setup_machine *m, const struct hf_issuer *
 void hf_setup_remove_folder(const struct hf_setup *s, const char *name);
 /* HF_SETUP_RENEW and HF_SETUP_ROTATE. Unlike other tasks, they change the machines. Returns the exit code. */
 int hf_setup_renew(const struct hf_setup *s, uint32_t days, bool are_clients_ready);
+/* HF_SETUP_DRILL: writes DIR/drill~N for these copies, each of which has the name of a loaded machine, and prints the
+ * commands to run. Returns the exit code. */
+int hf_setup_drill(struct hf_setup *s, const struct hf_setup_machine *copies, uint32_t n);
+/* Appends the commands that point the tool at the machines. */
+void hf_setup_put_variables(struct hf_buf *out, const struct hf_setup *s);
 /* Runs as root in a machine's folder, before its script changes anything. Copies the machine's certificates into the
  * folder if they are newer. Prints an error and returns false if the script must stop. */
 bool hf_setup_keep_newer(void);

@@ -164,6 +164,8 @@ static bool check_cluster(struct hf_tool *tool)
         SET_WHY(tool, "%s is not a node of the same cluster", tool->link_server);
     else
         is_usable = true;
+    if (is_usable && info->type == REDIS_REPLY_STRING && hf_info_number(info, "raft_drill") != 0)
+        hf_tool_enter_drill();
     if (is_usable && hf_reach_is_cluster_id(id))
         memcpy(known, id, sizeof id);
     freeReplyObject(info);

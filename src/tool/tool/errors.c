@@ -10,6 +10,17 @@
 #include <stdlib.h>
 
 static void (*filter)(char *text);
+static bool is_drill;
+
+void hf_tool_enter_drill(void)
+{
+    is_drill = true;
+}
+
+const char *hf_tool_drill_prefix(void)
+{
+    return is_drill ? "drill: " : "";
+}
 
 void hf_tool_filter_errors(void (*cb)(char *text))
 {
@@ -27,7 +38,7 @@ void hf_tool_error(const char *format, ...)
     va_end(args);
     if (n >= 0 && filter)
         filter(text);
-    fprintf(stderr, "holdfast: %s\n", n >= 0 ? text : "out of memory");
+    fprintf(stderr, "holdfast: %s%s\n", hf_tool_drill_prefix(), n >= 0 ? text : "out of memory");
     if (n >= 0)
         free(text);
 }

@@ -197,6 +197,10 @@ void hf_tool_print_quoted(struct hf_buf *out, const char *text, size_t n);
 void hf_tool_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* The same, as an expression with the value `result`. It is a macro so that analyzers see that value. */
 #define hf_tool_fail(result, ...) (hf_tool_error(__VA_ARGS__), (result))
+/* Records that the tool works on a drill, whose nodes have the names of production's. From then on, errors and notes
+ * begin with the prefix, which is otherwise empty. */
+void hf_tool_enter_drill(void);
+const char *hf_tool_drill_prefix(void);
 /* Like hf_tool_error, for a message that quotes a server or a file: it passes through hf_tool_put_printable. */
 void hf_tool_printable_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* If *exit is HF_TOOL_OK, sets it to `code` and calls hf_tool_printable_error. Returns false. */
