@@ -103,6 +103,33 @@ def each_option_of_the_user_is_kept(app):
     assert app.stored() == ["mine"]
 
 
+def each_option_of_an_env_file_is_kept(app):
+    app.write("first.cjs", "insert(process.title);")
+    (app.dir / "a.env").write_text("NODE_OPTIONS=--title=replaced\n")
+    (app.dir / "b.env").write_text('NODE_OPTIONS="--title=file --require ./first.cjs"\n')
+    words = "--env-file=a.env", "--env-file", "b.env", "--env-file-if-exists=absent", "-p", "process.argv[1]", "--", "-x"
+    assert app.run(*words, preloads=False).stdout == "-x\n" and app.stored() == ["file"]
+    assert app.run(*words[:3], "-p", "process.title", NODE_OPTIONS="--title=mine").stdout == "mine\n"
+    (app.dir / "child.cjs").write_text("process.exitCode = 3;")
+    done = app.run("-e", "child_process.fork('child.cjs', { execArgv: ['--env-file=b.env'] })"
+                   ".on('exit', process.exit)", status=3)
+    assert "ignores the NODE_OPTIONS of --env-file" in done.stderr, done
+
+
+def each_preload_reaches_the_workers_of_next(app):
+    """Next.js keeps one value for each option. Other programs find their preloads in the variable."""
+    app.write("an agent.cjs", "if (process.argv[1].endsWith('worker.cjs')) insert(process.title);")
+    (app.dir / "worker.cjs").write_text("")
+    for name in "next", "other":
+        (app.dir / name).write_text("""
+            console.log(process.env.NODE_OPTIONS.match(/--require/g).length);
+            require('node:child_process').fork('worker.cjs');""")
+    for name, count in ("next", 1), ("other", 2):
+        done = app.run(name, preloads=False, NODE_OPTIONS=f'--require "./an agent.cjs" --title={name}')
+        assert done.stdout == f"{count}\n", done
+    assert app.stored() == ["next", "other"]
+
+
 def each_path_of_the_installation(app):
     (app.dir / "package.json").write_text('{"type": "module"}')
     folders = ["a b", 'a"b', "a\\b", "it's \"a\\\" $b\\"]

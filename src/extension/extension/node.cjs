@@ -81,5 +81,72 @@ function prepareNodeSqlite() {
   process.emitWarning = emitWarning;
 }
 
+// Separates the modules that NODE_OPTIONS preloads from its other words, which keep their quotes.
+function parseOptions(text) {
+  const words = (text || '').match(/(?:"(?:\\.|[^"\\])*"|[^ "])+/g) || [];
+  const unquote = (word) => word.replace(/"((?:\\.|[^"\\])*)"/g, (_, quoted) => quoted.replace(/\\(.)/g, '$1'));
+  const modules = [], others = [];
+
+  while (words.length > 0) {
+    const word = words.shift(), preload = /^(?:-r|--require)$|^--require=(.*)/.exec(unquote(word));
+
+    if (preload) modules.push(preload[1] || unquote(words.shift() || ''));
+    else others.push(word);
+  }
+  return { modules: modules.filter((name) => name !== __filename), others,
+    isOnlyOwn: others.length === 0 && modules.join() === __filename };
+}
+
+const ownOption = `--require ${/[ "]/.test(__filename) ? `"${__filename.replace(/["\\]/g, '\\$&')}"` : __filename}`;
+const options = parseOptions(process.env.NODE_OPTIONS);
+const inherited = JSON.parse(process.env.HOLDFAST_NODE_PRELOADS || '[]');
+
+// The last file that sets the variable wins.
+function optionsOfEnvFiles() {
+  let found = '';
+
+  process.execArgv.forEach((word, i) => attempt(() => {
+    const option = /^--env-file(?:-if-exists)?(?:=(.*))?$/.exec(word);
+    const path = option && (option[1] || process.execArgv[i + 1]);
+    // Reading a pipe again could block.
+    const text = path && require('fs').statSync(path).isFile() ? require('fs').readFileSync(path, 'utf8') : '';
+    const value = text ? require('util').parseEnv(text).NODE_OPTIONS : undefined;
+
+    if (value !== undefined) found = value.trim();
+  }));
+  return found;
+}
+
+// Node.js ignores the NODE_OPTIONS of --env-file if the variable is set, even if it names only this script. Most options
+// take effect only at the start, so the process starts again with both.
+function restoreOptionsOfEnvFiles() {
+  const wanted = options.isOnlyOwn && inherited.length === 0 ? optionsOfEnvFiles() : '';
+  const execve = Reflect.get(process, 'execve');
+
+  if (!wanted || !require('worker_threads').isMainThread) return;
+  // execve closes all descriptors but the first three.
+  if (execve && !process.send && !process.env.LISTEN_FDS) {
+    const NODE_OPTIONS = /--(experimental-)?permission/.test(wanted) ? wanted : `${ownOption} ${wanted}`;
+
+    execve(process.execPath, [process.argv0, ...process.execArgv, '--', ...process.argv.slice(1)],
+      Object.assign({}, process.env, { NODE_OPTIONS }));
+  }
+  console.error('holdfast: Node.js ignores the NODE_OPTIONS of --env-file in this process; set it in the environment');
+}
+
+// Next.js rewrites NODE_OPTIONS for its workers, and joins the paths of several --require into one. Its processes
+// therefore pass on only this script, which loads the others. Other programs may need to find theirs in the variable.
+function hidePreloadsFromNext() {
+  const isNext = () => /\/next$/.test(process.argv[1]) || !attempt(() => require.resolve('next', { paths: ['.'] }));
+
+  if (options.modules.length > 0 && isNext()) {
+    process.env.HOLDFAST_NODE_PRELOADS = JSON.stringify([...new Set([...inherited, ...options.modules])]);
+    process.env.NODE_OPTIONS = [ownOption, ...options.others].join(' ');
+  }
+}
+
+restoreOptionsOfEnvFiles();
 watchAddons();
 prepareNodeSqlite();
+hidePreloadsFromNext();
+if (inherited.length > 0) Reflect.get(require('module'), '_preloadModules')(inherited);
