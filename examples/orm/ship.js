@@ -1,32 +1,53 @@
-// node ship.js [COUNT]: a member of a consumer group that inserts exactly one row for each event. It ends after COUNT
-// events, if that is given.
+// node ship.js [COUNT]: a member of a consumer group that inserts exactly one row for each event. It ends after at least
+// COUNT events, if that is given.
+import { setTimeout } from 'node:timers/promises';
 import kafkajs from 'kafkajs';
 import { command, db, shipments } from './db.js';
 
+const TRANSACTION_EVENTS = 500;
 const brokers = (process.env.KAFKA_BROKERS ?? '127.0.0.1:9379,127.0.0.1:9380,127.0.0.1:9381').split(',');
-const kafka = new kafkajs.Kafka({ brokers, logLevel: kafkajs.logLevel.ERROR });
-// Without retries, an error restarts the consumer at once. It joins again, and continues at the committed offsets.
-const consumer = kafka.consumer({ groupId: 'shipping', retry: { retries: 0 }, sessionTimeout: 10000, maxWaitTimeInMs: 500 });
+const kafka = new kafkajs.Kafka({ brokers, requestTimeout: 2000, logLevel: kafkajs.logLevel.ERROR });
 let left = Number(process.argv[2] ?? Infinity);
 
-let member;
-consumer.on(consumer.events.GROUP_JOIN, ({ payload }) => { member = payload.memberId; });
-
-async function ship({ topic, partition, message }) {
-  const next = `${BigInt(message.offset) + 1n}`;
+// A commit must advance the offset, so that of the first event fails if the event has been shipped before.
+async function ship(member, topic, partition, messages) {
+  const commit = ({ offset }) =>
+    db.run(command('HF.GROUP', 'COMMIT', 'shipping', topic, partition, `${BigInt(offset) + 1n}`, 'MEMBER', member));
   await db.batch([
-    db.insert(shipments).values({ item: `${message.value}` }),
-    db.run(command('HF.GROUP', 'COMMIT', 'shipping', topic, partition, next, 'MEMBER', member)),
+    db.insert(shipments).values(messages.map(({ value }) => ({ item: `${value}` }))),
+    ...[...new Set([messages[0], messages.at(-1)])].map(commit),
   ]);
 }
 
-await consumer.subscribe({ topic: 'orders', fromBeginning: true });
-await consumer.run({
-  autoCommit: false,
-  async eachMessage(event) {
-    // A lost connection is a TypeError, after which kafkajs would stop instead of restarting.
-    await ship(event).catch((cause) => { throw new Error(cause.message, { cause }); });
-    console.log(`shipped ${event.message.value}`);
-    if (--left === 0) consumer.disconnect();
-  },
-});
+// Returns after COUNT events, and fails after any error or timeout.
+function consume(consumer) {
+  const { promise, resolve, reject } = Promise.withResolvers();
+  let member;
+
+  async function eachBatch({ batch: { topic, partition, messages }, heartbeat }) {
+    for (let at = 0; at < messages.length; at += TRANSACTION_EVENTS) {
+      const events = messages.slice(at, at + TRANSACTION_EVENTS);
+      await ship(member, topic, partition, events);
+      for (const { value } of events) console.log(`shipped ${value}`);
+      left -= events.length;
+      await heartbeat();
+    }
+    if (left <= 0) resolve(null);
+  }
+
+  consumer.on(consumer.events.GROUP_JOIN, ({ payload }) => { member = payload.memberId; });
+  consumer.on(consumer.events.CRASH, ({ payload }) => reject(payload.error));
+  consumer.on(consumer.events.REQUEST_TIMEOUT, ({ payload }) => reject(new Error(`${payload.broker} is silent`)));
+  consumer.subscribe({ topic: 'orders', fromBeginning: true })
+    .then(() => consumer.run({ autoCommit: false, eachBatch })).catch(reject);
+  return promise;
+}
+
+// kafkajs can stay at a failed node, so a new consumer starts at the next one. It continues at the committed offsets.
+for (; left > 0; brokers.push(brokers.shift())) {
+  const consumer = kafka.consumer({ groupId: 'shipping', sessionTimeout: 3000, heartbeatInterval: 1000,
+    maxWaitTimeInMs: 500, retry: { retries: 0, restartOnFailure: async () => false } });
+  await consume(consumer).catch((error) => console.error(error.message));
+  consumer.disconnect().catch(console.error);
+  await setTimeout(200);
+}

@@ -95,5 +95,46 @@ def test_each_event_has_one_row():
         check()
 
 
+def test_batches_with_gaps_and_overlaps():
+    with Cluster(1).with_kafka().with_sql() as cluster:
+        node = cluster.leader()
+        env = prepare(cluster, node)
+        node.call("HF.TOPIC", "CREATE", "orders", "PARTITIONS", 1)
+
+        def ship(count):
+            return subprocess.Popen(["node", ORM / "ship.js", str(count)], env=env, stdout=subprocess.DEVNULL)
+
+        def produce(values):
+            """The marker of the transaction takes an offset."""
+            subprocess.run(["kcat", "-b", cluster.bootstrap(), "-P", "-t", "orders", "-X", "transactional.id=a"],
+                           input="".join(f"{n}\n" for n in values), text=True, check=True, timeout=PATIENCE)
+
+        def finish(process, items):
+            try:
+                assert process.wait(4 * PATIENCE) == 0
+            finally:
+                process.kill()
+            assert rows(node, "SELECT item + 0 FROM shipments ORDER BY 1") == [[n] for n in items]
+
+        produce(range(3))
+        produce(range(3, 1200))
+        finish(ship(1200), range(1200))
+        assert node.call("HF.GROUP", "OFFSET", "shipping", "orders", 0) == 1201
+        # While a batch that begins after a gap waits for the writer, another transaction ships its first event.
+        produce(range(1200, 1210))
+        node.call("CONFIG", "SET", "sql-idle-timeout", 600000, "sql-transaction-timeout", 600000)
+        writer = Stream(node)
+        writer.sql("BEGIN IMMEDIATE")
+        writer.sql("INSERT INTO shipments(item) VALUES (1200)")
+        process = ship(9)
+        try:
+            wait_for("the member's transaction", lambda: node.counter("sql_write_queue") >= 1)
+            member = as_map(as_map(node.call("HF.GROUP", "DESCRIBE", "shipping"))["members"][0])["id"]
+            node.call("HF.GROUP", "COMMIT", "shipping", "orders", 0, 1203, "MEMBER", member)
+            writer.sql("COMMIT")
+        finally:
+            finish(process, range(1210))
+
+
 if __name__ == "__main__":
     run_tests(globals())
