@@ -13,6 +13,16 @@ const { createClient, ErrorReply } = require('redis');
 // The variable is the one that the tool `holdfast` reads. The default is the cluster of `holdfast dev up`.
 const NODES = (process.env.HOLDFAST_SERVER ?? '127.0.0.1:7379,127.0.0.1:7380,127.0.0.1:7381').split(',');
 const NOT_DONE = /^(UNKNOWN|NOLEADER|OVERLOADED)/; // errors that say nothing about the command itself
+const TIMEOUT_MS = 4000;
+
+// socketTimeout starts again with each request, so a busy connection to a silent node would never reach it.
+function closeWhenSilent(node) {
+  const timer = setInterval(() => {
+    if (!node.isOpen) return clearInterval(timer);
+    const deadline = setTimeout(() => node.isOpen && node.destroy(), TIMEOUT_MS).unref();
+    node.ping().catch(() => {}).finally(() => clearTimeout(deadline));
+  }, 1000).unref();
+}
 
 class Cluster {
   // The options are those of createClient.
@@ -25,9 +35,10 @@ class Cluster {
     const url = this.addresses.shift();
     this.addresses.push(url);
     const node = createClient({ url: `redis://${url}`,
-      socket: { reconnectStrategy: false, connectTimeout: 2000, socketTimeout: 10000 }, ...this.options });
+      socket: { reconnectStrategy: false, connectTimeout: 2000, socketTimeout: TIMEOUT_MS }, ...this.options });
     node.on('error', () => {}); // the command that fails reports it as well
     await node.connect();
+    closeWhenSilent(node);
     return node;
   }
 

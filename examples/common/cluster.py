@@ -23,7 +23,7 @@ class Cluster:
         """The options are those of redis.Redis."""
         self.addresses = addresses
         self.next_addresses = itertools.cycle(addresses)
-        self.options = {"decode_responses": True, "socket_connect_timeout": 2, "socket_timeout": 10, **options}
+        self.options = {"decode_responses": True, "socket_connect_timeout": 2, "socket_timeout": 7, **options}
         self.connect()
 
     def connect(self) -> None:

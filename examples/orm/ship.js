@@ -27,7 +27,8 @@ function consume(consumer) {
   async function eachBatch({ batch: { topic, partition, messages }, heartbeat }) {
     for (let at = 0; at < messages.length; at += TRANSACTION_EVENTS) {
       const events = messages.slice(at, at + TRANSACTION_EVENTS);
-      await ship(member, topic, partition, events);
+      const attempt = () => ship(member, topic, partition, events);
+      await attempt().catch(attempt); // at the next node; it is refused if the first attempt has committed
       for (const { value } of events) console.log(`shipped ${value}`);
       left -= events.length;
       await heartbeat();

@@ -107,8 +107,9 @@ def each_option_of_an_env_file_is_kept(app):
     app.write("first.cjs", "insert(process.title);")
     (app.dir / "a.env").write_text("NODE_OPTIONS=--title=replaced\n")
     (app.dir / "b.env").write_text('NODE_OPTIONS="--title=file --require ./first.cjs"\n')
-    words = "--env-file=a.env", "--env-file", "b.env", "--env-file-if-exists=absent", "-p", "process.argv[1]", "--", "-x"
-    assert app.run(*words, preloads=False).stdout == "-x\n" and app.stored() == ["file"]
+    words = "--env-file=a.env", "--env-file", "b.env", "--env-file-if-exists=absent"
+    assert app.run(*words, "-p", "process.argv[1]", "--", "-x", preloads=False).stdout == "-x\n"
+    assert app.stored() == ["file"]
     assert app.run(*words[:3], "-p", "process.title", NODE_OPTIONS="--title=mine").stdout == "mine\n"
     (app.dir / "child.cjs").write_text("process.exitCode = 3;")
     done = app.run("-e", "child_process.fork('child.cjs', { execArgv: ['--env-file=b.env'] })"

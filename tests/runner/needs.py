@@ -59,6 +59,7 @@ NEEDS = {
     "tools": Need("redis-server redis-tools sqlite3 zstd curl kcat python3-redis python3-kafka"),
     "frameworks": Need("python3-rq python3-celery ruby-sidekiq php-cli php-redis php-illuminate-queue "
                        "php-illuminate-redis python3-django-redis"),
+    "haproxy": Need("haproxy"),
     "pytest": Need("python3-pytest"),
     "containers": Need("python3-yaml socat"),
     "tutorial": Need("python3-confluent-kafka"),
