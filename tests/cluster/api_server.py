@@ -53,6 +53,7 @@ class ApiServer:
                        "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}, f)
         try:
             wait_for("the API server", lambda: self.request("/api/v1/namespaces/default"), every=0.2)
+            wait_for("its health", self.is_healthy, every=0.2)  # the controller manager gives up after 10 s
         except AssertionError:
             self.__exit__()
             raise
@@ -60,6 +61,11 @@ class ApiServer:
                                          "--secure-port", "0", "--controllers", self.CONTROLLERS,
                                          "--root-ca-file", "certificates/apiserver.crt"))
         return self
+
+    def is_healthy(self):
+        request = urllib.request.Request(f"{self.url}/healthz", headers={"Authorization": f"Bearer {TOKEN}"})
+        with urllib.request.urlopen(request, timeout=PATIENCE, context=UNVERIFIED) as answer:
+            return answer.read() == b"ok"
 
     def start(self, *command):
         with open(os.path.join(self.dir, "log"), "ab") as log:
