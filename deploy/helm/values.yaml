@@ -21,7 +21,14 @@ shards:
 
 service:
   type: ClusterIP
+  ipFamilyPolicy: "" # PreferDualStack gives it an IPv4 and an IPv6 address; empty = the cluster's first family
   annotations: {}
+
+# The IDs with which all containers run. With "" for both, the platform must assign a user and an fsGroup, as OpenShift
+# does. A new user can read existing volumes only if the group changes too.
+runAs:
+  user: 999
+  group: 999
 
 # The volume of each pod. Kubernetes does not allow a later change of these values.
 storage:
@@ -35,6 +42,7 @@ resources:
 
 tls:
   existingSecret: "" # with the keys tls.crt, tls.key and ca.crt; empty = no TLS
+  caSecret: "" # another secret whose key ca.crt has the trusted CAs instead; required with cert-manager
   clients: true # whether all ports for clients, and the HTTP port, use TLS
   clientCertificates: "no" # the setting tls-auth-clients: "yes", "optional" or "no"
   replication: "yes" # the setting tls-replication: "yes", "optional" or "no"
@@ -44,7 +52,7 @@ archive:
   endpoint: "" # empty = Amazon S3
   region: ""
   existingSecret: "" # with the keys access-key and secret-key; empty = the role of the service account
-  existingClaim: "" # instead of url: a ReadWriteMany volume that user 999 can write
+  existingClaim: "" # instead of url: a ReadWriteMany volume that runAs.user can write
   encryptionSecret: "" # with the key archive.key
 
 zones:

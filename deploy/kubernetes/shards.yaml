@@ -72,10 +72,11 @@ spec:
               host=$HOSTNAME.holdfast-shards.$POD_NAMESPACE.svc
               who="--name $HOSTNAME --join $one,$two,$three"
               export HOLDFAST_MACHINE="$(printf %.64s "$NODE_NAME")" # a pod that joins with it is idle
+              # An address without a host listens on IPv4 and IPv6.
               exec holdfastd $who --dir /data \
-                --listen 0.0.0.0:7379 --advertise "$host:7379" \
-                --peer-listen 0.0.0.0:17379 --peer-advertise "$host:17379" \
-                --cluster-listen 0.0.0.0:7879 --sentinel-listen 0.0.0.0:26379 --http-listen 0.0.0.0:8379 "$@"
+                --listen :7379 --advertise "$host:7379" \
+                --peer-listen :17379 --peer-advertise "$host:17379" \
+                --cluster-listen :7879 --sentinel-listen :26379 --http-listen :8379 "$@"
           env: # any setting can be added here, the same for all StatefulSets
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
@@ -88,8 +89,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "holdfast", key: peer-secret}}
             - name: HOLDFAST_REQUIREPASS
               valueFrom: {secretKeyRef: {name: "holdfast", key: password}}
-            - {name: HOLDFAST_KAFKA_LISTEN, value: "0.0.0.0:9092"}
-            - {name: HOLDFAST_SQL_LISTEN, value: "0.0.0.0:8080"}
+            - {name: HOLDFAST_KAFKA_LISTEN, value: ":9092"}
+            - {name: HOLDFAST_SQL_LISTEN, value: ":8080"}
           ports:
             - {name: redis, containerPort: 7379}
             - {name: redis-cluster, containerPort: 7879}

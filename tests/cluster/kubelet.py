@@ -67,7 +67,9 @@ class Pod(threading.Thread):
 
     def files_of(self, source):
         if "secret" in source:
-            return self.data("secrets", source["secret"]["secretName"])
+            secret = source["secret"]
+            data = self.data("secrets", secret.get("secretName") or secret["name"])
+            return {item["path"]: data[item["key"]] for item in secret["items"]} if "items" in secret else data
         if "configMap" in source:
             return self.data("configmaps", source["configMap"]["name"])
         if "downwardAPI" in source:
@@ -90,8 +92,12 @@ class Pod(threading.Thread):
         for name, text in ({} if claim else self.files_of(volume)).items():
             (path / name).write_text(text)
             os.chown(path / name, 0, group)
-            (path / name).chmod(volume.get("secret", {}).get("defaultMode", 0o644))
+            (path / name).chmod(volume.get("secret", volume.get("projected", {})).get("defaultMode", 0o644))
         return path
+
+    def update_volumes(self):
+        """The real kubelet does this about once a minute."""
+        self.volumes = {volume["name"]: self.make_volume(volume) for volume in self.spec.get("volumes", [])}
 
     def command(self, container, words=None):
         """What runs a container, or other words in a copy of it."""
@@ -171,7 +177,7 @@ class Pod(threading.Thread):
         try:
             with contextlib.suppress(urllib.error.HTTPError):  # the pod, or what it needs, does not exist
                 (self.dir / "root").mkdir(parents=True)
-                self.volumes = {volume["name"]: self.make_volume(volume) for volume in self.spec.get("volumes", [])}
+                self.update_volumes()
                 (self.run_job if self.spec["restartPolicy"] == "Never" else self.run_node)()
             self.is_deleted.wait()
             self.signal(15)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """What Helm renders from deploy/helm, without a cluster. test_helm.py installs it.
-Run: tests/cluster/test_chart.py [part of a test's name ...]"""
+Run: HOLDFASTD=build/holdfastd tests/cluster/test_chart.py [part of a test's name ...]"""
 import base64
 import json
 import pathlib
@@ -11,7 +11,7 @@ import tempfile
 
 import yaml
 
-from harness import Skip, run_tests
+from harness import HOLDFASTD, Skip, run_tests
 from releases import TOP
 
 DEPLOY = pathlib.Path(TOP, "deploy")
@@ -32,6 +32,16 @@ def template(values, release="holdfast"):
 def objects(p):
     assert p.returncode == 0, p.stderr
     return {(it["kind"], it["metadata"]["name"]): it for it in yaml.safe_load_all(p.stdout) if it}
+
+
+def pods(made):
+    return [it["spec"]["template"]["spec"] for (kind, _), it in made.items() if kind in ("StatefulSet", "Job")]
+
+
+def commands_for_tls():
+    """The commands of the manual that create the CA, and those that issue or renew the certificate."""
+    page = pathlib.Path(TOP, "docs/operate/kubernetes.md").read_text(encoding="utf-8")
+    return re.findall(r"(?s)\n\n(    .*?)(?=\n\n)", page.split("### TLS")[1].split("###")[0])
 
 
 def test_the_manifests_are_current():
@@ -69,6 +79,9 @@ def test_invalid_values_are_refused():
             ({"replicas": 2}, "replicas"),
             ({"storage": {"size": "10"}}, "size"),
             ({"tls": {"replication": "maybe"}}, "replication"),
+            ({"tls": {"caSecret": "ca"}}, "requires tls.existingSecret"),
+            ({"runAs": {"user": 0}}, "user"),
+            ({"runAs": {"group": "wheel"}}, "group"),
             ({"settings": {"a b": 1}}, "a b"),
             ({"settings": {"maxclients": [1]}}, "maxclients"),
             ({"settings": {"dir": "/tmp"}}, "manages the setting dir"),
@@ -79,7 +92,7 @@ def test_invalid_values_are_refused():
             ({"zones": {"enabled": True}, "serviceAccount": {"create": False}}, "requires serviceAccount.create")):
         p = template(values)
         assert p.returncode != 0 and reason in p.stderr.split("Error:", 1)[1], (values, p.stderr)
-    for release in "holdfast-shards", "holdfast-nodes", "1st", "a.b", "a" * 37:
+    for release in "holdfast-shards", "holdfast-nodes", "holdfast-apply", "1st", "a.b", "a" * 37:
         assert "choose another release name" in template({}, release).stderr, release
 
 
@@ -148,5 +161,71 @@ def test_a_pod_does_not_start_with_an_empty_password():
     assert p.returncode != 0 and "the key password of the secret" in p.stderr, p
 
 
+def test_an_ordinary_job_applies_the_cluster_settings():
+    def ordinary(values):
+        made = objects(template(values))
+        return {key: it for key, it in made.items() if "helm.sh/hook" not in (it["metadata"].get("annotations") or {})}
+
+    def jobs(values):
+        return [name for kind, name in ordinary(values) if kind == "Job"]
+
+    values = {"archive": {"url": "s3://a/b"}, "clusterSettings": {"maxmemory": 5000000000, "auto-compact": False}}
+    made, (name,) = ordinary(values), jobs(values)
+    pod = made["Job", name]["spec"]["template"]["spec"]
+    assert pod["containers"][0]["args"] == ["archive", "s3://a/b", "auto-compact", "no", "maxmemory", "5000000000"]
+    assert ("ConfigMap", pod["volumes"][0]["configMap"]["name"]) in made
+    assert all((kind, pod["serviceAccountName"]) in made for kind in ("ServiceAccount", "Role", "RoleBinding"))
+    assert jobs({**values, "settings": {"maxclients": 5}}) not in ([], [name]) and not jobs({})
+
+
+def test_the_user_can_be_changed_or_omitted():
+    fields = "runAsUser", "runAsGroup", "fsGroup"
+    for ids, expected in (({"user": 1000680000, "group": 7}, [1000680000, 7, 7]), ({"user": "", "group": ""}, [])):
+        made = pods(objects(template({"runAs": ids, "shards": {"replicas": 3}, "archive": {"url": "s3://a/b"}})))
+        assert len(made) == 5
+        for context in (pod["securityContext"] for pod in made):
+            assert [context[field] for field in fields if field in context] == expected and context["runAsNonRoot"]
+
+
+def test_no_port_listens_only_on_ipv4():
+    p = template({"shards": {"replicas": 3}, "service": {"ipFamilyPolicy": "PreferDualStack"}})
+    assert objects(p)["Service", "holdfast"]["spec"]["ipFamilyPolicy"] == "PreferDualStack"
+    assert "0.0.0.0" not in p.stdout
+
+
+def test_the_cas_can_have_their_own_secret():
+    made = objects(template({"tls": {"existingSecret": "tls", "caSecret": "ca"}, "monitoring": {"podMonitor": True}}))
+    for pod in pods(made):
+        sources, = (volume["projected"]["sources"] for volume in pod["volumes"] if volume["name"] == "tls")
+        assert {item["path"]: it["secret"]["name"] for it in sources for item in it["secret"]["items"]} == {
+            "tls.crt": "tls", "tls.key": "tls", "ca.crt": "ca"}
+    assert made["PodMonitor", "holdfast"]["spec"]["podMetricsEndpoints"][0]["tlsConfig"]["ca"]["secret"]["name"] == "ca"
+
+
+def test_the_check_passes_only_certificates_that_nodes_accept():
+    create, issue = commands_for_tls()
+    made = objects(template({"tls": {"existingSecret": "tls"}}, "shop"))
+    _, check = made["Job", "shop-holdfast-check"]["spec"]["template"]["spec"]["containers"]
+    env = [f"{it['name']}={it.get('value', 'of-all-nodes-and-nobody-else').removeprefix('/tls/')}"
+           for it in check["env"]]
+
+    def check_after(*commands):
+        with tempfile.TemporaryDirectory() as folder:
+            p = run("env", "-C", folder, "bash", "-ec", "\n".join(("kubectl() { :; }", *commands)))
+            assert p.returncode == 0, p
+            return run("env", "-C", folder, *env, HOLDFASTD, *check["command"][1:], *check["args"])
+
+    # A renewal keeps the CA. Python 3.13 verifies with -x509_strict.
+    p = check_after(create, issue, "cp ca.crt old.crt", issue, "openssl verify -x509_strict -CAfile old.crt tls.crt")
+    assert p.returncode == 0, p.stderr
+    intermediate = create.replace("Holdfast CA", "Issuer") + " -CA root.crt -CAkey root.key"
+    for commands, reason in (
+            ((create, issue.replace(",clientAuth", "")), "certificate purpose"),
+            ((create, issue, create.replace("Holdfast CA", "Other")), "issuer certificate"),
+            ((create.replace(" ca.", " root."), intermediate, issue, "cat ca.crt >>tls.crt"), "issuer certificate")):
+        p = check_after(*commands)
+        assert p.returncode != 0 and "other nodes would refuse" in p.stderr and reason in p.stderr, p.stderr
+
+
 if __name__ == "__main__":
-    run_tests([f for name, f in list(globals().items()) if name.startswith("test_")], programs=())
+    run_tests([f for name, f in list(globals().items()) if name.startswith("test_")], programs=(HOLDFASTD,))

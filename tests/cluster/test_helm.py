@@ -10,6 +10,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import sys
 
@@ -19,6 +20,7 @@ from kubelet import ZONES, Kubernetes, isolate, programs
 from releases import LAST_COMMIT, LAST_LEVEL, TOP, old_server
 from shells import TOOL
 from stores import BUCKET, KEY, SECRET, Minio
+from test_chart import commands_for_tls
 
 CHART = os.path.join(TOP, "deploy", "helm")
 VERSION = re.search(r"appVersion: (.*)", pathlib.Path(CHART, "Chart.yaml").read_text(encoding="utf-8"))[1]
@@ -231,6 +233,12 @@ def test_scaling_down_requires_the_removal_of_members():
         assert "3 of 3 nodes answer" in ns.holdfast("status")
 
 
+def add_claim(ns, name):
+    ns.kubectl("create", "-f", "-", text=json.dumps({
+        "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name},
+        "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}}))
+
+
 def add_monitoring_types(ns):
     for kind in "PodMonitor", "PrometheusRule":
         plural = f"{kind.lower()}s"
@@ -258,11 +266,8 @@ def scrape(ns):
 
 
 def make_certificate(ns):
-    """With the commands of the manual."""
-    page = pathlib.Path(TOP, "docs/operate/kubernetes.md").read_text(encoding="utf-8")
-    commands = re.search(r"(?s)\n(    name=shop-holdfast .*?)\n\n", page)[1].replace("=default", f"={ns.name}")
-    commands = commands.replace("kubectl", f"kubectl -n {ns.name}")
-    ns.run("bash", "-ec", commands)
+    """With the commands of the manual, and a new CA."""
+    ns.run("bash", "-ec", "\n".join(commands_for_tls()).replace("=default", f"={ns.name}"))
     return {"existingSecret": "holdfast-tls"}
 
 
@@ -315,6 +320,71 @@ def test_two_upgrades_enable_tls():
         assert ns.holdfast("cli", "CONFIG", "GET", "tls-replication") == "tls-replication\nyes"
 
 
+def test_a_change_of_the_ca_is_refused_until_the_pods_trust_both():
+    def is_renewed(pod):
+        shown = ns.run("sh", "-c", f"openssl s_client -connect {pod.address}:7379 || true")
+        return (ns.dir / "tls.crt").read_text() in shown
+
+    def trust(text):
+        ns.kubectl("delete", "secret", "ca", "--ignore-not-found")
+        ns.secret("ca", {"ca.crt": text})
+
+    with Namespace("rotate") as ns:
+        values = {"tls": make_certificate(ns)}
+        ns.kubectl("annotate", "secret", "holdfast-tls", "cert-manager.io/certificate-name=shop")
+        assert "name that in tls.caSecret" in ns.apply(values, fails=True)
+        values["tls"]["caSecret"] = "ca"
+        old = (ns.dir / "ca.crt").read_text()
+        trust(old)
+        ns.apply(values)
+
+        # As after a renewal of cert-manager's CA. A pod that restarts now uses the copy of its certificate.
+        make_certificate(ns)
+        new, first = (ns.dir / "ca.crt").read_text(), ns.pods()[f"{NAME}-0"]
+        ns.kubectl("delete", "pod", first.name)
+        wait_for("its successor", lambda: (pod := ns.pods().get(first.name, first)) is not first and pod.is_ready(),
+                 every=0.2)
+        assert ns.holdfast("cli", "SET", "k", "v") == "OK"
+        ns.take_stops()
+
+        values["podAnnotations"] = {"restart": "1"}
+        for authorities, reason in (old, "other nodes would refuse"), (new, "ca.crt lacks the CA"), \
+                (new + old, "does not trust the CA of tls.crt"):
+            trust(authorities)
+            ns.apply(values, fails=True)
+            assert reason in ns.log_of("check") and not ns.take_stops()
+        for pod in ns.pods().values():
+            pod.update_volumes()
+            os.kill(pod.processes[-1].pid, signal.SIGHUP)
+            wait_for("the new certificate", functools.partial(is_renewed, pod), every=0.2)
+        trust(new)
+        ns.apply(values)
+        ns.check_rolled()
+        assert ns.holdfast("cli", "GET", "k") == "v"
+
+
+def test_without_hooks_as_another_user_and_on_ipv6():
+    def sync(values):
+        """As Argo CD does, Helm only renders."""
+        text = ns.run("helm", "-n", ns.name, "template", "shop", CHART, "--no-hooks", "-f", "-", text=json.dumps(
+            {"existingSecret": "holdfast", "runAs": {"user": 1000680000, "group": 1000680000}, **values}))
+        ns.kubectl("apply", "-f", "-", text=text)
+        ns.run("kubectl", "-n", ns.name, "wait", "--for=condition=Complete", "jobs", "--all", "--timeout=5m")
+
+    with Namespace("plain") as ns:
+        sync({"clusterSettings": {"maxmemory": 5000000000}})
+        assert ns.holdfast("cli", "CONFIG", "GET", "maxmemory") == "maxmemory\n5000000000"
+        pod = ns.pods()[f"{NAME}-0"]
+        assert pathlib.Path(f"/proc/{pod.processes[-1].pid}/status").read_text().count("\t1000680000") >= 8
+        for port in pod.spec["containers"][0]["ports"]:
+            ns.run(*pod.command(pod.spec["containers"][0], ["bash", "-c", f": </dev/tcp/::1/{port['containerPort']}"]))
+
+        add_claim(ns, "backups")
+        sync({"archive": {"existingClaim": "backups"}})  # which the running pods have not mounted
+        ns.check_rolled()
+        wait_for("a base backup", lambda: list(ns.cluster.volume(ns.name, "backups").glob("**/base/*")), every=0.2)
+
+
 def test_archive_in_s3_and_free_settings():
     with Namespace("archive") as ns, Minio() as minio, contextlib.ExitStack() as stack:
         relay = subprocess.Popen(["socat", f"TCP-LISTEN:9000,bind={ns.cluster.ADDRESS},fork",
@@ -338,9 +408,7 @@ def test_archive_in_s3_and_free_settings():
 
 def test_archive_on_a_shared_volume():
     with Namespace("shared") as ns:
-        ns.kubectl("create", "-f", "-", text=json.dumps({
-            "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"},
-            "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}}))
+        add_claim(ns, "backups")
         values = {"archive": {"existingClaim": "backups"}}
         ns.apply(values)
         wait_for("a base backup", lambda: list(ns.cluster.volume(ns.name, "backups").glob("**/base/*")), every=0.2)

@@ -50,9 +50,13 @@ matchExpressions:
 enableServiceLinks: false # the HOLDFAST_* variables of services would be read as settings
 securityContext:
   runAsNonRoot: true
-  runAsUser: 999
-  runAsGroup: 999
-  fsGroup: 999
+  {{- with .Values.runAs.user }}
+  runAsUser: {{ int64 . }}
+  {{- end }}
+  {{- with .Values.runAs.group }}
+  runAsGroup: {{ int64 . }}
+  fsGroup: {{ int64 . }}
+  {{- end }}
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
 {{- with .Values.image.pullSecrets }}

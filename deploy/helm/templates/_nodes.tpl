@@ -104,10 +104,11 @@ spec:
               {{- if $values.zones.enabled }}
               export HOLDFAST_ZONE="$(cat /zone/name)"
               {{- end }}
+              # An address without a host listens on IPv4 and IPv6.
               exec holdfastd $who --dir /data \
                 --listen {{ include "holdfast.listen" $ }} --advertise "$host:7379" \
-                --peer-listen 0.0.0.0:17379 --peer-advertise "$host:17379" \
-                --cluster-listen 0.0.0.0:7879 --sentinel-listen 0.0.0.0:26379 --http-listen 0.0.0.0:8379 "$@"
+                --peer-listen :17379 --peer-advertise "$host:17379" \
+                --cluster-listen :7879 --sentinel-listen :26379 --http-listen :8379 "$@"
             {{- with include "holdfast.flags" $ }}
             - holdfastd
             {{- trim . | nindent 12 }}

@@ -23,8 +23,8 @@
   valueFrom: {secretKeyRef: {name: {{ quote .Values.existingSecret }}, key: peer-secret}}
 - name: HOLDFAST_REQUIREPASS
   valueFrom: {secretKeyRef: {name: {{ quote .Values.existingSecret }}, key: password}}
-- {name: HOLDFAST_KAFKA_LISTEN, value: "0.0.0.0:9092"}
-- {name: HOLDFAST_SQL_LISTEN, value: "0.0.0.0:8080"}
+- {name: HOLDFAST_KAFKA_LISTEN, value: ":9092"}
+- {name: HOLDFAST_SQL_LISTEN, value: ":8080"}
 {{- if .Values.tls.existingSecret }}
 - {name: HOLDFAST_TLS_CERT_FILE, value: /tls/tls.crt}
 - {name: HOLDFAST_TLS_KEY_FILE, value: /tls/tls.key}
@@ -61,13 +61,22 @@
 
 {{/* Port 0 leaves the port 7379 to TLS. */}}
 {{- define "holdfast.listen" -}}
-0.0.0.0:{{ include "holdfast.hasClientTls" . | empty | ternary 7379 0 }}
+:{{ include "holdfast.hasClientTls" . | empty | ternary 7379 0 }}
 {{- end }}
 
 {{/* The files that the settings name. */}}
 {{- define "holdfast.volumes" -}}
 {{- with .Values.tls.existingSecret }}
+{{- if $.Values.tls.caSecret }}
+- name: tls
+  projected:
+    defaultMode: 288 # 0440
+    sources:
+      - secret: {name: {{ quote . }}, items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]}
+      - secret: {name: {{ quote $.Values.tls.caSecret }}, items: [{key: ca.crt, path: ca.crt}]}
+{{- else }}
 - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 288}} # 0440
+{{- end }}
 {{- end }}
 {{- with .Values.archive.encryptionSecret }}
 - {name: archive-key, secret: {secretName: {{ quote . }}, defaultMode: 288}}

@@ -1,8 +1,8 @@
 {{- /* Refusals that values.schema.json cannot express. Those that need the running cluster are in files/hook. */}}
 {{- $name := include "holdfast.name" . }}
 {{- /* The label controller-revision-hash has 63 characters, of which "-shards" and the hash take 18. */}}
-{{- if or (not (regexMatch "^[a-z][a-z0-9-]{0,44}$" $name)) (regexMatch "-(nodes|shards|hooks)$" $name) }}
-{{- fail (printf "the name %s must begin with a letter, have at most 45 characters and no dot, and not end with -nodes, -shards or -hooks; choose another release name" $name) }}
+{{- if or (not (regexMatch "^[a-z][a-z0-9-]{0,44}$" $name)) (regexMatch "-(nodes|shards|hooks|apply)$" $name) }}
+{{- fail (printf "the name %s must begin with a letter, have at most 45 characters and no dot, and not end with -nodes, -shards, -hooks or -apply; choose another release name" $name) }}
 {{- end }}
 
 {{- if not .Values.existingSecret }}
@@ -10,7 +10,8 @@
 {{- end }}
 {{- range list
   (list .Values.existingSecret "peer-secret" "password")
-  (list .Values.tls.existingSecret "tls.crt" "tls.key" "ca.crt")
+  (list .Values.tls.existingSecret "tls.crt" "tls.key")
+  (list (.Values.tls.caSecret | default .Values.tls.existingSecret) "ca.crt")
   (list .Values.archive.existingSecret "access-key" "secret-key")
   (list .Values.archive.encryptionSecret "archive.key") }}
 {{- $secretName := first . }}
@@ -25,6 +26,17 @@
 {{- else if lookup "v1" "Secret" $.Release.Namespace "" }}{{/* Without an API server, there is not even an empty list. */}}
 {{- fail (printf "the secret %s does not exist in the namespace %s; create it with the keys %s" $secretName $.Release.Namespace (join ", " (rest .))) }}
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{- if and .Values.tls.caSecret (not .Values.tls.existingSecret) }}
+{{- fail "tls.caSecret requires tls.existingSecret" }}
+{{- end }}
+{{- /* No job runs when cert-manager renews its CA, so this is the last moment at which the chart can refuse. */}}
+{{- if and .Values.tls.existingSecret (not .Values.tls.caSecret) }}
+{{- $secret := lookup "v1" "Secret" .Release.Namespace .Values.tls.existingSecret }}
+{{- if dig "metadata" "annotations" "cert-manager.io/certificate-name" "" $secret }}
+{{- fail (printf "cert-manager can replace the CA in the secret %s, after which a restarted pod cannot join the others; copy its key ca.crt to another secret, and name that in tls.caSecret" .Values.tls.existingSecret) }}
 {{- end }}
 {{- end }}
 

@@ -11,6 +11,9 @@ spec: # for applications: any node that is ready
   {{- if ne .Values.service.type "ClusterIP" }}
   type: {{ .Values.service.type }}
   {{- end }}
+  {{- with .Values.service.ipFamilyPolicy }}
+  ipFamilyPolicy: {{ . }}
+  {{- end }}
   {{- if .Values.shards.serveClients }}
   selector: {holdfast/node: {{ include "holdfast.nodeLabel" . }}}
   {{- else }}

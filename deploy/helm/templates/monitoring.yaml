@@ -27,7 +27,7 @@ spec:
       {{- if include "holdfast.hasClientTls" . }}
       scheme: https
       tlsConfig:
-        ca: {secret: {name: {{ quote .Values.tls.existingSecret }}, key: ca.crt}}
+        ca: {secret: {name: {{ .Values.tls.caSecret | default .Values.tls.existingSecret | quote }}, key: ca.crt}}
         serverName: {{ $name }}.{{ .Release.Namespace }}.svc
       {{- end }}
       relabelings: # the alerts expect this job, a label for the cluster, and an instance that outlasts its address
