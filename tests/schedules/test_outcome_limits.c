@@ -237,11 +237,18 @@ START_TEST(test_a_stale_claim_in_the_log_is_routed_again)
 }
 END_TEST
 
+#define QUEUE(words)   "SQL.EXEC DATABASE 06S INSERT\tINTO\thf_commands(words)VALUES(json_array(" words "))"
+#define QUEUE_DELETION QUEUE("'EVAL','return(redis.call([[HF.TOPIC]],[[DELETE]],[[t]]))',1,'{06S}'")
+
 /* Shard 1 is cut off, so it lacks the change, and nobody may acknowledge that. An ordinary write is resolved. */
 START_TEST(test_a_delayed_reply_is_not_taken_from_the_log)
 {
-    static const char *const changes[] = {"ACL DELUSER u", "EVAL return(redis.call('HF.TOPIC','DELETE','t')) 1 {06S}",
-                                          "HF.TXN THEN 1 3 HF.TOPIC DELETE t"};
+    static const char *const changes[] = {"ACL DELUSER u",
+                                          "EVAL return(redis.call('HF.TOPIC','DELETE','t')) 1 {06S}",
+                                          "HF.TXN THEN 1 3 HF.TOPIC DELETE t",
+                                          QUEUE_DELETION,
+                                          "HF.TXN THEN 1 4 " QUEUE_DELETION,
+                                          "HF.TXN THEN 2 4 SQL.EXEC DATABASE 06S SELECT\t1 3 HF.TOPIC DELETE t"};
     struct sim *s = with_two_shards(9724 + (uint64_t)_i);
     struct node *l = &s->nodes[0], *f = &s->nodes[2];
     struct story_answer change, ordinary;
@@ -249,18 +256,41 @@ START_TEST(test_a_delayed_reply_is_not_taken_from_the_log)
 
     ck_assert_str_eq(story_ask(s, 1, "ACL SETUSER u on"), "OK");
     ck_assert_str_eq(story_ask(s, 1, "HF.TOPIC CREATE t SET placement.tag a"), "OK");
+    ck_assert_str_eq(story_ask(s, 1, "SQL.DATABASE CREATE 06S"), "OK");
     story_connect(s, 2, f);
     story_run(s, 1000);
     story_cut_shards(s, 0, 1);
     before = outcomes_last(l);
     outcomes_drop_replies(f);
     outcomes_send(s, 0, changes[_i / 2], &change);
-    ck_assert_uint_gt(hf_state_applied_index(state_of(f)), before);
+    ck_assert_msg(hf_state_applied_index(state_of(f)) > before, "%s", change.text);
     outcomes_send(s, 2, "INCR {b}n", &ordinary);
     outcomes_lose(s, f, _i % 2);
     outcomes_expect_unknown(s, f, &change, "opaque");
     outcomes_expect(s, &ordinary, "1");
     outcomes_end(s, "GET {b}n", "1");
+}
+END_TEST
+
+START_TEST(test_sql_in_shard_0_that_awaits_no_shard_is_resolved)
+{
+    static const char *const writes[] = {"HF.TXN THEN 2 2 INCR {06S}n 4 SQL.EXEC DATABASE 06S CREATE\tTABLE\tt(a)",
+                                         QUEUE("'INCR','{06S}n'"), "HF.TXN THEN 1 4 " QUEUE("'INCR','{06S}n'"),
+                                         QUEUE("'HF.TIMER','SET','{06S}t','AT',1,'INCR','{06S}n'")};
+    struct sim *s = with_two_shards(9760 + (uint64_t)_i);
+    struct node *f = &s->nodes[2];
+    struct topics_answer a;
+    const char *reply;
+
+    ck_assert_str_eq(story_ask(s, 1, "SQL.DATABASE CREATE 06S"), "OK");
+    story_run(s, 1000);
+    outcomes_drop_replies(f);
+    topics_send(s, 0, &a, "%s", writes[_i / 2]);
+    story_run(s, OUTCOMES_TRIP_MS);
+    outcomes_lose(s, f, _i % 2);
+    reply = topics_await(s, &a, OUTCOMES_SOON_MS);
+    ck_assert_msg(strstr(reply, "last-rowid") != NULL, "%s", reply);
+    outcomes_end(s, "GET {06S}n", "1");
 }
 END_TEST
 
@@ -449,7 +479,8 @@ TCase *outcome_limit_cases(void)
     tcase_add_loop_test(tc, test_catching_up_explains_only_the_writes_that_it_applies, 0, 2);
     tcase_add_loop_test(tc, test_a_write_that_a_repair_skips_is_unknown, 0, 2);
     tcase_add_loop_test(tc, test_a_stale_claim_in_the_log_is_routed_again, 0, 2);
-    tcase_add_loop_test(tc, test_a_delayed_reply_is_not_taken_from_the_log, 0, 6);
+    tcase_add_loop_test(tc, test_a_delayed_reply_is_not_taken_from_the_log, 0, 12);
+    tcase_add_loop_test(tc, test_sql_in_shard_0_that_awaits_no_shard_is_resolved, 0, 8);
     tcase_add_test(tc, test_the_clients_of_one_entry_get_their_own_replies);
     tcase_add_test(tc, test_a_forwarded_script_is_logged_and_counted_once);
     tcase_add_loop_test(tc, test_a_script_may_return_the_text_of_an_outcome, 0, 6);

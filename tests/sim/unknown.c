@@ -323,15 +323,15 @@ static bool has_lost_touch(const struct sim *s, const struct node *n, uint64_t s
     return false;
 }
 
-/* `data` is the outermost command. SQL on its own reaches the common state only through hf_commands, to which
- * every function of the workloads adds a row if it writes. */
+/* `data` is the outermost command. SQL reaches the common state only through a script in hf_commands, which only the
+ * function `change` of work_timers.c queues for a client. A session may repeat the reply of an attempt that did. */
 static bool may_change_common_state(void *data, const struct hf_command *row, const struct hf_args *args)
 {
     struct hf_slice last = args->at[args->n - 1];
 
     if (row->flags & HF_CMD_SQL)
-        return row != data || memmem(last.ptr, last.len, "hf_commands", strlen("hf_commands")) != NULL ||
-               memmem(last.ptr, last.len, "CALL ", strlen("CALL ")) != NULL;
+        return ((const struct hf_command *)data)->op == HF_OP_ONCE ||
+               memmem(last.ptr, last.len, "CALL change(", strlen("CALL change(")) != NULL;
     return row->flags & HF_CMD_COMMON || row->doc.group == HF_GROUP_SCRIPTING || row->op == HF_OP_SETTING ||
            row->op == HF_OP_TRANSACTION_INIT || row->op == HF_OP_TRANSACTION_ADD || row->op == HF_OP_TRANSACTION_END;
 }

@@ -23,6 +23,10 @@ uint64_t hf_debts_so_far(struct hf_apply_ctx *cx);
 /* Call it when a recovery has restarted the log: every name awaits each shard until that confirms a later position. */
 void hf_debts_recover(struct hf_apply_ctx *cx);
 
+/* Reports whether applying the command, or one inside it, may await a shard. SQL can do so only by its rows of
+ * hf_commands, so it counts only with `counts_sql`. Any thread. */
+bool hf_debts_are_possible(const struct hf_command *row, const struct hf_args *args, bool counts_sql);
+
 struct hf_debt {
     uint64_t revision; /* of the command, with positions that begin at 0 */
     uint64_t shards;

@@ -8,6 +8,7 @@
 #include "command/args.h"
 #include "command/budget.h"
 #include "command/confine.h"
+#include "command/debts.h"
 #include "command/feed.h"
 #include "command/limit.h"
 #include "command/nest.h"
@@ -122,20 +123,35 @@ bool hf_sql_next_command(struct hf_reader *in, struct hf_args *words)
     return !in->failed;
 }
 
-bool hf_sql_commands_may_grow(struct hf_slice commands)
+static bool find_command(struct hf_slice commands, bool (*match)(const struct hf_command *, const struct hf_args *))
 {
     struct hf_reader in = hf_reader(commands);
     struct hf_reply none = {.discard = true};
     struct hf_args words = {0};
-    bool may_grow = false;
+    bool is_found = false;
 
-    while (!may_grow && hf_sql_next_command(&in, &words)) {
+    while (!is_found && hf_sql_next_command(&in, &words)) {
         const struct hf_command *row = hf_command_resolve(&words, &none);
 
-        may_grow = row != NULL && hf_command_may_grow(row, &words);
+        is_found = row != NULL && match(row, &words);
     }
     hf_free(words.at);
-    return may_grow;
+    return is_found;
+}
+
+bool hf_sql_commands_may_grow(struct hf_slice commands)
+{
+    return find_command(commands, hf_command_may_grow);
+}
+
+static bool may_have_debts(const struct hf_command *row, const struct hf_args *words)
+{
+    return hf_debts_are_possible(row, words, true);
+}
+
+bool hf_sql_commands_may_have_debts(struct hf_slice commands)
+{
+    return find_command(commands, may_have_debts);
 }
 
 uint32_t hf_sql_hash_scripts(uint32_t hash, struct hf_slice commands)

@@ -142,6 +142,8 @@ bool hf_sql_next_command(struct hf_reader *in, struct hf_args *words);
 const struct hf_command *hf_sql_plan_deferred(struct hf_plan *plan, const struct hf_args *words, const char *outer);
 /* Reports whether one of these commands may grow the state, and must be refused when a disk is full. */
 bool hf_sql_commands_may_grow(struct hf_slice commands);
+/* Reports whether one of them may have to wait for other shards (command/debts.h). */
+bool hf_sql_commands_may_have_debts(struct hf_slice commands);
 /* Adds the scripts among these commands, and others whose time depends on the data, to a hash by which the leader
  * estimates their time. It stays 0 without any. */
 uint32_t hf_sql_hash_scripts(uint32_t hash, struct hf_slice commands);

@@ -5,7 +5,7 @@
  * only when its stream can propose nothing more: the proxy has banned the name, and all lanes of the stream are gone.
  */
 #include "base/mem.h"
-#include "command/nest.h"
+#include "command/debts.h"
 #include "dispatch/internal.h"
 
 /* A request to report when a stream has nothing left to propose. */
@@ -16,16 +16,9 @@ struct served_fence {
     uint32_t n_lanes; /* of that stream */
 };
 
-static bool may_have_debts(void *data, const struct hf_command *row, const struct hf_args *args)
+bool hf_delay_may_have_debts(const struct hf_dispatch_req *req, const struct hf_propose_req *op)
 {
-    (void)data;
-    (void)args;
-    return (row->flags & (HF_CMD_COMMON | HF_CMD_SQL)) || row->doc.group == HF_GROUP_SCRIPTING;
-}
-
-bool hf_delay_may_have_debts(const struct hf_dispatch_req *req)
-{
-    return req->context.carrier.realm == 0 && hf_nested_find(req->command, &req->args, may_have_debts, NULL);
+    return req->context.carrier.realm == 0 && hf_debts_are_possible(req->command, &req->args, !op->has_no_debts);
 }
 
 /* A blocking command needs no mark, because the state keeps what it has taken. */
@@ -40,7 +33,7 @@ static bool is_reply_extended(const struct hf_dispatch_req *req, const struct hf
     const struct hf_delay *delay = req->lane->d->delay;
 
     return hf_dispatch_hook(req) != NULL ||
-           (delay != NULL && (delay->concerns(req) || (!op->has_no_debts && hf_delay_may_have_debts(req))));
+           (delay != NULL && (delay->concerns(req) || hf_delay_may_have_debts(req, op)));
 }
 
 int hf_dispatch_propose_marked(struct hf_dispatch_req *req, struct hf_propose_req *op, struct hf_plan *plan)

@@ -149,7 +149,7 @@ void hf_delay_note(struct hf_dispatch_req *req, const struct hf_propose_req *op)
     const struct hf_delay *delay = req->lane->d->delay;
 
     if (delay != NULL)
-        req->awaited |= delay->debtors(delay->data, req, op->index << 16 | op->position);
+        req->awaited |= delay->debtors(delay->data, req, op);
 }
 
 static void begin_delay(struct hf_dispatch_req *req)

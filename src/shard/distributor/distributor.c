@@ -166,15 +166,15 @@ static void note_debt(struct hf_distributor *t, const struct hf_debt *debt)
         t->last_debt = debt->position;
 }
 
-static uint64_t take_debtors(void *data, const struct hf_dispatch_req *req, uint64_t revision)
+static uint64_t take_debtors(void *data, const struct hf_dispatch_req *req, const struct hf_propose_req *op)
 {
     struct hf_distributor *t = data;
-    uint64_t shards = 0;
+    uint64_t revision = op->index << 16 | op->position, shards = 0;
 
     if (req->context.carrier.realm != 0)
         return 0;
     if (t->is_stopped) /* it has no feed */
-        return hf_delay_may_have_debts(req) ? HF_DEBTS_EACH : 0;
+        return hf_delay_may_have_debts(req, op) ? HF_DEBTS_EACH : 0;
     HF_LIST_EACH_SAFE (struct debt, d, &t->debts, in_list) {
         if (d->debt.revision > revision)
             break;

@@ -31,7 +31,7 @@ struct hf_propose_req { /* embedded in a structure of the caller */
     uint64_t account;           /* in which its reply counts (value/claim.h) */
     struct hf_slice mark_reply; /* with the next: for hf_turns_propose, if the command is another node's */
     enum hf_mark_kind mark_kind;
-    bool has_no_debts;     /* likewise: it only changes SQL pages, so no other shard delays its reply */
+    bool has_no_debts;     /* its SQL queues no command for which another shard may delay the reply */
     uint64_t index;        /* out, with APPLIED: of the entry */
     uint32_t position;     /* likewise: in the entry */
     size_t bytes;          /* out, from hf_propose on: in the entry */

@@ -100,7 +100,6 @@ void hf_write_mark(struct hf_write *w, struct hf_buf *scratch)
     form = choose_form(w, scratch);
     scratch->data[0] = (uint8_t)form;
     w->proposal.mark_kind = form != 0 ? HF_MARK_CARRIED : HF_MARK_OMITTED;
-    w->proposal.has_no_debts = form != FORM_PAGES && !w->request.result.has_commands;
     w->proposal.mark_reply = hf_buf_slice(scratch);
 }
 

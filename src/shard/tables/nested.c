@@ -50,7 +50,7 @@ struct nested {
     struct fingerprints fingerprints;
     bool has_alternatives;  /* a statement can run on a path other than the main one */
     bool has_atomic_branch; /* an atomic list that fails on the main path can succeed on another */
-    bool grows, is_barrier;
+    bool grows, is_barrier, may_have_debts;
     bool is_atomic; /* `compile` is inside such a list */
     struct hf_reply *refusal;
     struct hf_buf results;
@@ -183,6 +183,8 @@ static uint64_t compile(struct nested *x, uint16_t op, struct hf_slice payload)
         x->end = add(x, statement) + 1;
         x->n_statements++;
     }
+    /* A repetition awaits the shards of the first attempt, whose statements may have queued other commands. */
+    x->may_have_debts |= op == HF_OP_ONCE;
     if (!read_shape(op, &in, &shape))
         return 1;
     if (!shape.is_conditional)
@@ -396,6 +398,7 @@ static int run_statement(struct nested *x, struct instruction *statement, struct
         return refuse(x, "SQLITE_NOMEM", "the changes need more memory than apply-memory allows; split the work");
     x->grows =
         x->grows || change.pages.after.n_pages > change.n_pages_before || hf_sql_commands_may_grow(change.commands);
+    x->may_have_debts |= hf_sql_commands_may_have_debts(change.commands);
     x->scripts_hash = hf_sql_hash_scripts(x->scripts_hash, change.commands);
     if (is_met)
         hf_sql_reply_statement(hf_buf_slice(&x->results), &x->reply);
@@ -494,7 +497,7 @@ int nested_run(struct hf_engine *engine, const struct hf_engine_caller *caller, 
                         "ERR the request was not executed: the SQL statements depend on more than %u combinations of "
                         "conditions; put them in one HF.TXN or HF.FENCED",
                         NESTED_PATHS_MAX);
-    *out = (struct nested_result){x.grows, x.is_barrier};
+    *out = (struct nested_result){x.grows, x.is_barrier, x.may_have_debts};
     fingerprints_free(&x.fingerprints);
     for (uint32_t i = 0; i < x.n; i++) {
         hf_buf_free(&x.program[i].results);

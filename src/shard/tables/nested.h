@@ -11,8 +11,9 @@
 #define NESTED_REPLY_BYTES_MAX (16u << 20)
 
 struct nested_result {
-    bool grows;      /* it needs disk space */
-    bool is_barrier; /* it can end at pages that the overlay does not know, so no write may follow it yet (R696) */
+    bool grows;          /* it needs disk space */
+    bool is_barrier;     /* it can end at pages that the overlay does not know, so no write may follow it yet (R696) */
+    bool may_have_debts; /* its statements may have to wait for other shards (command/debts.h) */
 };
 
 /* Replaces `plan`, the usual plan of such a command, with its HF_OP_SQL_AROUND. The engine must have no transaction and

@@ -3,7 +3,6 @@
 
 #include "base/util.h"
 #include "engine/patch.h"
-#include "pipeline/schema_events.h"
 #include "script/script.h"
 #include "store/realm_pages.h"
 #include "tables/call_stats.h"
@@ -137,7 +136,8 @@ static void run_nested(struct hf_write_job *job, const struct hf_engine_caller *
     result->plan.op = request->op;
     hf_buf_put(&result->plan.payload, request->payload.data, request->payload.len);
     rc = nested_run(job->engine, caller, &request->sender, &result->plan, &nested);
-    result->is_conditional = result->has_commands = true;
+    result->is_conditional = true;
+    result->may_have_debts = nested.may_have_debts;
     result->is_barrier = nested.is_barrier;
     result->is_refused = result->plan.refusal.buf.len != 0;
     if (result->is_refused)
@@ -146,14 +146,6 @@ static void run_nested(struct hf_write_job *job, const struct hf_engine_caller *
         result->error = result->error != 0 ? result->error : rc;
     else if (take_change(job, &none))
         result->grows = nested.grows;
-}
-
-static bool has_rows(struct hf_slice commands)
-{
-    struct hf_reader in = hf_reader(commands);
-
-    (void)hf_schema_events_take(&in);
-    return hf_reader_left(&in) != 0;
 }
 
 static void plan_change(struct hf_write_job *job)
@@ -172,7 +164,7 @@ static void plan_change(struct hf_write_job *job)
     if (result->is_private)
         return;
     result->is_conditional = change.commands.len != 0;
-    result->has_commands = has_rows(change.commands);
+    result->may_have_debts = hf_sql_commands_may_have_debts(change.commands);
     result->grows = change.pages.after.n_pages > change.n_pages_before || hf_sql_commands_may_grow(change.commands);
     result->n_ahead = change.n_reused + change.n_ahead;
     result->changes_schema = change.changes_schema;

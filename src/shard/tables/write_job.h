@@ -27,7 +27,7 @@ struct hf_write_result {
     bool is_refused;       /* there is no plan, and the reply is an error; the engine must be reset */
     bool is_private;       /* there is no plan, because the request stayed within its open transaction */
     bool is_conditional;   /* apply may decline the plan even if it is built on the current pages */
-    bool has_commands;     /* the plan may change more than its database */
+    bool may_have_debts;   /* its SQL may have to wait for other shards (command/debts.h) */
     bool has_call;         /* it has changed no page, but needs an entry for the history */
     bool is_barrier;       /* no later request may run until the plan is applied */
     bool grows;            /* it needs disk space */

@@ -544,6 +544,8 @@ static bool propose(struct hf_sql_writer *s, struct hf_write *w)
         return true;
     }
     w->proposal = (struct hf_propose_req){.data = w, .cb = on_proposed};
+    /* A commit of pages is in a session, so it may repeat an attempt that had debts. */
+    w->proposal.has_no_debts = w->request.pages == NULL && !result->may_have_debts;
     if (hf_dispatch_is_marked(w->req))
         hf_write_mark(w, &mark);
     rc = hf_dispatch_propose_sql(w->req, &w->proposal, &result->plan);
