@@ -88,13 +88,13 @@ LAYERS = {
         "distributor": "apply command common dispatch mesh topic transaction",
         "operate": "mesh acl command common apply consensus members propose dispatch snapshot records store resp entry "
                    "integrity export inspect defaults distributor",
-        "broker": "apply batch command consensus dispatch entry group propose records store topic transaction route",
+        "broker": "acl apply batch command consensus dispatch entry group propose records store topic transaction route",
         "compactor": "batch broker command dispatch records topic",
         "tier": "apply broker command consensus dispatch entry object records topic",
         "archiver": "apply archive cipher command consensus dispatch distributor entry inspect integrity mesh object "
                     "propose records snapshot topic",
         "evictor": "acl apply command dispatch store",
-        "quota": "acl apply broker command dispatch engine entry evictor propose sql store topic mesh route",
+        "quota": "acl apply broker command dispatch engine entry evictor propose sql store topic mesh route tenant",
         "tables": "script acl apply command consensus coord dialect entry dispatch engine pipeline propose sql store",
         "split": "apply command common consensus datadir dispatch integrity members mesh placement propose",
         "reaper": "apply command dispatch mesh tenant",
@@ -121,7 +121,7 @@ LAYERS = {
         "supervisor": "config datadir uv",
         "server": "apply mesh audit cipher client command config consensus datadir distributor hrana http kafka "
                   "local members notify object records redis replica script store supervisor trace ui uv acl "
-                  "load tenant tls entry",
+                  "load quota tenant tls entry",
     },
     "extension": {
         "reach": "",
