@@ -88,7 +88,8 @@ LAYERS = {
         "distributor": "apply command common dispatch mesh topic transaction",
         "operate": "mesh acl command common apply consensus members propose dispatch snapshot records store resp entry "
                    "integrity export inspect defaults distributor",
-        "broker": "acl apply batch command consensus dispatch entry group propose records store topic transaction route",
+        "broker": "acl apply batch command consensus dispatch entry group propose records store topic "
+                  "transaction route",
         "compactor": "batch broker command dispatch records topic",
         "tier": "apply broker command consensus dispatch entry object records topic",
         "archiver": "apply archive cipher command consensus dispatch distributor entry inspect integrity mesh object "
