@@ -69,7 +69,7 @@ def test_the_largest_is_refused_first():
         assert f"node {follower.number} is nearly full" in error and "more than 4.0 MiB" in error, error
         assert "large" not in error + str(as_map(reader.call("HF.SPACE"))["refusals"])
         status = tool("status", *at(leader))[1]
-        assert "the tenant 'large' has 5.0 MiB" in status and "medium" not in status, status
+        assert "the tenant 'large' has 5.0 MiB" in status and "the tenant 'medium'" not in status, status
 
         leave(follower, 44, leader, MIB)
         refuses(medium, WRITES)
