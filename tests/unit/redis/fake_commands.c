@@ -9,6 +9,7 @@
 #include "command/hidden.h"
 #include "command/local_ops.h"
 #include "command/metrics.h"
+#include "sql/audit.h"
 #include "sql/pages.h"
 #include "sql/sql.h"
 
@@ -447,4 +448,11 @@ bool hf_sql_request(const struct hf_args *args, struct hf_buf *scratch, struct h
     (void)out;
     (void)err;
     return false;
+}
+
+/* The table has no SQL commands. */
+void hf_sql_audit(const struct hf_audit_event *event, const struct hf_command *command, const struct hf_args *args,
+                  struct hf_slice answer)
+{
+    (void)event, (void)command, (void)args, (void)answer;
 }
