@@ -209,7 +209,8 @@ class Hands:
         for command in commands:
             node.call(*command)
         assert node.stop() == 0
-        node.start("--tls-cert-file", certificate, "--tls-key-file", key, "--tls-auth-clients", "no", "--http-tls", "yes")
+        node.start("--tls-cert-file", certificate, "--tls-key-file", key, "--tls-auth-clients", "no",
+                   "--http-tls", "yes")
         url, context = f"https://127.0.0.1:{node.http_port}", certificates.context()
         wait_for("the node", lambda: urllib.request.urlopen(f"{url}/readyz", context=context).status == 200)
         return f"{url}/ui"
