@@ -146,7 +146,7 @@ export async function the_space_of_tenants_is_shown() {
     const name = 'spacious';
 
     await cluster.run(['HF.TENANT', 'CREATE', name, 'secret']);
-    await cluster.run(['HF.TENANT', 'USE', name], ['SETRANGE', 'bulk', 9000000, 'x']);
+    await cluster.run(['HF.TENANT', 'USE', name], ['SET', 'bulk', 'v'.repeat(9000000)]);
     const page = await browser.open(url_of(1));
 
     await row(page, 'Space', 'tenants').getByText(name).waitFor();
