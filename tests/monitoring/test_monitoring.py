@@ -156,8 +156,9 @@ def test_every_panel_shows_something():
         assert code == 0, err
         os.mkdir(f"{c.dir}/archive")
         c.leader().call("CONFIG", "SET", "archive", f"{c.dir}/archive")
-        c.leader().call("HF.PRODUCE", "events", "VALUE", "v")
-        c.leader().call("HF.GROUP", "COMMIT", "readers", "events", 0, 0)
+        for conn in c.leader(), tenant:
+            conn.call("HF.PRODUCE", "events", "VALUE", "v")
+            conn.call("HF.GROUP", "COMMIT", "readers", "events", 0, 0)
         c.leader().call("SQL.EXEC", "CREATE TABLE t (a)")
         for title, query in queries():
             def has_values():
