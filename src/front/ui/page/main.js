@@ -42,11 +42,12 @@ const STATE_MS = 5000;
 const LATE_MS = 2 * STATE_MS;
 
 const by_id = (id) => document.getElementById(id);
+const input = (id) => /** @type {HTMLInputElement} */ (by_id(id));
 const sections = new Map();
 const answered_ms = new Map(); /* view → when its last answer arrived */
 const failures = new Map(); /* view → why its last request got none */
 let view = null;
-let timer = 0;
+let timer;
 let is_asking = false,
     is_due = false;
 let leader_told = null; /* the leader that was announced last */
@@ -172,14 +173,14 @@ function show_login() {
 }
 
 async function enter(event) {
-    const password = by_id('login-password').value;
+    const password = input('login-password').value;
 
     event.preventDefault();
     if (is_entering || who() !== null) return;
     is_entering = true;
     try {
-        await log_in(by_id('login-user').value, password);
-        by_id('login-password').value = '';
+        await log_in(input('login-user').value, password);
+        input('login-password').value = '';
         login_error = '';
     } catch (failure) {
         login_error =
