@@ -11,7 +11,6 @@
 #include "command/common_head.h"
 #include "command/feed.h"
 #include "command/floors.h"
-#include "command/nest.h"
 #include "command/stored_map.h"
 #include "store/items.h"
 
@@ -80,18 +79,6 @@ static void report(struct hf_apply_ctx *cx, uint64_t shards, uint64_t position, 
         save(cx, LAST, hf_buf_slice(&bytes));
     }
     hf_buf_free(&bytes);
-}
-
-static bool may_await(void *counts_sql, const struct hf_command *row, const struct hf_args *args)
-{
-    (void)args;
-    return (row->flags & HF_CMD_COMMON) || row->doc.group == HF_GROUP_SCRIPTING ||
-           ((row->flags & HF_CMD_SQL) && *(const bool *)counts_sql);
-}
-
-bool hf_debts_are_possible(const struct hf_command *row, const struct hf_args *args, bool counts_sql)
-{
-    return hf_nested_find(row, args, may_await, &counts_sql);
 }
 
 bool hf_debt_decode(struct hf_slice bytes, struct hf_debt *out)

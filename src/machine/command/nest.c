@@ -6,6 +6,7 @@
 #include "command/args.h"
 #include "command/budget.h"
 #include "command/carrier.h"
+#include "command/debts.h"
 #include "command/feed.h"
 #include "command/ops.h"
 #include "command/realm_limit.h"
@@ -359,4 +360,16 @@ void hf_skip_nested(struct hf_reader *in)
 {
     (void)hf_read_u16(in);
     (void)hf_read_slice(in);
+}
+
+static bool may_await(void *counts_sql, const struct hf_command *row, const struct hf_args *args)
+{
+    (void)args;
+    return (row->flags & HF_CMD_COMMON) || row->doc.group == HF_GROUP_SCRIPTING ||
+           ((row->flags & HF_CMD_SQL) && *(const bool *)counts_sql);
+}
+
+bool hf_debts_are_possible(const struct hf_command *row, const struct hf_args *args, bool counts_sql)
+{
+    return hf_nested_find(row, args, may_await, &counts_sql);
 }
