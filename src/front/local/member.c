@@ -56,8 +56,6 @@ static void put_member(struct hf_reply *out, const struct hf_node_status *status
 {
     bool is_leader = hf_node_is_leader(status);
     uint64_t match = is_self ? status->last_index : member->match_index;
-    /* A leader knows nothing about the log of a member that has been absent since its election. */
-    bool is_known = match != 0 || member->is_connected;
 
     hf_reply_map(out, 15);
     put_number(out, "id", true, member->id);
@@ -69,7 +67,7 @@ static void put_member(struct hf_reply *out, const struct hf_node_status *status
     put_word(out, "client-address", member->client_address);
     put_flag(out, "connected", member->is_connected);
     put_number(out, "match-index", is_self || is_leader, match);
-    put_number(out, "lag", is_leader && is_known, status->last_index > match ? status->last_index - match : 0);
+    put_number(out, "lag", is_leader, status->last_index > match ? status->last_index - match : 0);
     put_number(out, "level", member->level != 0, member->level);
     put_word(out, "zone", member->zone);
     put_flag(out, "zone-critical", *member->zone && strcmp(member->zone, status->critical_zone) == 0);
