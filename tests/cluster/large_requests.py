@@ -57,7 +57,7 @@ NUMBERS = (0, 1, 1, -1, 500000, 500000)
 VALUES = {
     "topic": [TOPIC], "lease": [LEASE], "group": ["g"], "consumer": ["c"], "statement": STATEMENTS,
     "pattern": ["*", "#"], "offset": [0, 500000], "numkeys": [N_KEYS], "numfields": [1], "numids": [1], "field": [1],
-    "partition": [0], "cursor": [0], "last-id": [f"{FUTURE_MS}-0"],
+    "partition": [0], "cursor": [0], "last-id": [f"{FUTURE_MS}-0"], "command": [("SET", "fired", element(1))],
     "encoding": ["u8"], "timeout": [0.001], "min-idle-time": [0], "id": ["1-0", "0", ">"],
     "start": [0, "-"], "min": [0, "-"], "stop": [-1, 0], "end": [-1, "+"], "max": [-1, "+", "+inf"],
     "unix-time-seconds": [FUTURE_MS // 1000], "unix-time-milliseconds": [FUTURE_MS], "lock": [TARGET],
@@ -116,7 +116,8 @@ def draw(rng, argument):
     elif kind == b"key" and name not in VALUES:
         yield KEYS if "multiple" in flags else KEY
     elif kind != b"pure-token":
-        yield str(rng.choice(VALUES.get(name, NUMBERS)))
+        value = rng.choice(VALUES.get(name, NUMBERS))
+        yield from value if isinstance(value, tuple) else [str(value)]
 
 
 def data_commands(conn):

@@ -201,6 +201,7 @@ def test_finalize_ends_the_waivers():
         finalize(c.nodes)
         assert "the tenant's max-steps allows (100000000)" in error_of(conn, *loop)
         assert node.info("stats")["apply_steps"] == "100000000"
+        c.settle()  # status reports a follower that is still running the script
         assert "until the upgrade is" not in succeed("status", *at(node))
 
 

@@ -251,9 +251,10 @@ def test_status_shows_the_hold_and_finalize_ends_it():
         assert "3 of 3 nodes support" in report()
         assert fields(third) == [LAST_LEVEL, LAST_LEVEL, NEW_LEVEL, 1, LAST_LEVEL, 1]
         timer = ("HF.TIMER", "SET", "t", "IN", "0", "DEL", "k")
-        for words in (timer, ("EVAL", "return redis.call(unpack(ARGV))", 0, *timer),
-                      ("SQL.EXEC", "INSERT INTO hf_commands VALUES (?)", json.dumps(timer))):
+        for words in timer, ("SQL.EXEC", "INSERT INTO hf_commands VALUES (?)", json.dumps(timer)):
             assert "feature level" in outcome(first, *words), words
+        # A script can store its error, so it gets that of the earlier release.
+        assert "Unknown Redis command" in outcome(first, "EVAL", "return redis.call(unpack(ARGV))", 0, *timer)
 
         assert third.stop() == 0
         wait_for("the leader to miss the node", lambda: not c.leader().members()["c"]["connected"])
