@@ -9,7 +9,7 @@ import select
 from harness import HOLDFASTD, PATIENCE, Cluster, ReplyError, run_tests, shared, wait_for
 from real_redis import redis_8
 from releases import finalize, old_server
-from replies import outcomes, pipeline
+from replies import checked_pipeline, outcomes, pipeline
 
 HOUR_MS = 3600000
 ADD = "for i = ARGV[1], ARGV[2] do redis.call('XADD', KEYS[1], i .. '-1', 'n', i) end"
@@ -277,7 +277,11 @@ def test_streams_of_the_last_release_keep_their_steps_and_then_gain_indexes():
         more = ("XREADGROUP GROUP g new COUNT 3 STREAMS {} >", "XACK {} g 70-1 7-1", "XCLAIM {} g new 0 80-1 8-1 FORCE",
                 "XAUTOCLAIM {} g other 0 0 COUNT 9", "XNACK {} g FAIL IDS 1 90-1", "XPENDING {} g",
                 "XINFO CONSUMERS {} g", "XINFO STREAM {}", "XINFO STREAM {} FULL")
-        return steps_of(node, key, SEARCHES + CHANGES + more)
+        conn = node.conn()
+        # The write puts a read into the log. Otherwise the read would restart, and count twice, if it is delayed.
+        return [spent(node, lambda line=line: checked_pipeline(conn, [
+            ("MULTI",), ("SET", "k", "v"), ("DEL", "k"), line.format(key).split(), ("EXEC",)]))[1]
+            for line in SEARCHES + CHANGES + more]
 
     with Cluster(1, binary=old_server()) as c:
         node = c.nodes[0]
