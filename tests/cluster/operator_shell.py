@@ -19,6 +19,12 @@ def blocks(page, title):
     return [re.sub("(?m)^    ", "", block).strip() for block in re.findall(r"(?m)(?:^    .*\n)+", section(page, title))]
 
 
+def commands_for_tls():
+    """The commands of the manual that create the chart's CA, and those that issue or renew the certificate."""
+    with open(os.path.join(TOP, "docs/operate/kubernetes.md"), encoding="utf-8") as f:
+        return re.findall(r"(?s)\n\n(    .*?)(?=\n\n)", f.read().split("### TLS")[1].split("###")[0])
+
+
 class Operator:
     """A shell in which the commands of holdfast setup are pasted."""
 

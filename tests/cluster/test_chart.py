@@ -12,6 +12,7 @@ import tempfile
 import yaml
 
 from harness import HOLDFASTD, Skip, run_tests
+from operator_shell import commands_for_tls
 from releases import TOP
 
 DEPLOY = pathlib.Path(TOP, "deploy")
@@ -36,12 +37,6 @@ def objects(p):
 
 def pods(made):
     return [it["spec"]["template"]["spec"] for (kind, _), it in made.items() if kind in ("StatefulSet", "Job")]
-
-
-def commands_for_tls():
-    """The commands of the manual that create the CA, and those that issue or renew the certificate."""
-    page = pathlib.Path(TOP, "docs/operate/kubernetes.md").read_text(encoding="utf-8")
-    return re.findall(r"(?s)\n\n(    .*?)(?=\n\n)", page.split("### TLS")[1].split("###")[0])
 
 
 def test_the_manifests_are_current():

@@ -17,10 +17,10 @@ import sys
 from extension import PYTHON
 from harness import CLEAN, HOLDFASTD, PATIENCE, Skip, run_tests, wait_for
 from kubelet import ZONES, Kubernetes, isolate, programs
+from operator_shell import commands_for_tls
 from releases import LAST_COMMIT, LAST_LEVEL, TOP, old_server
 from shells import TOOL
 from stores import BUCKET, KEY, SECRET, Minio
-from test_chart import commands_for_tls
 
 CHART = os.path.join(TOP, "deploy", "helm")
 VERSION = re.search(r"appVersion: (.*)", pathlib.Path(CHART, "Chart.yaml").read_text(encoding="utf-8"))[1]
