@@ -246,7 +246,7 @@ static void deploy(struct call *c)
 {
     struct run *r = c->r;
     struct hf_reader in = hf_reader(c->call.args);
-    struct hf_sql_value label, source;
+    struct hf_sql_value label = {0}, source = {0};
     struct hf_slice name;
 
     if (!hf_sql_arg_next(&in, &name, &label) || !hf_sql_arg_next(&in, &name, &source) || hf_reader_left(&in) != 0 ||
