@@ -127,13 +127,13 @@ START_TEST(test_r990_a_tenant_has_the_reply_of_its_leader)
 }
 END_TEST
 
-/* A row of hf_commands could change the common state, for which the leader of shard 0 would delay the reply. */
-START_TEST(test_r990_only_commands_are_opaque_in_the_first_of_several_shards)
+/* A script in hf_commands could change the common state, for which the leader of shard 0 would delay the reply. */
+START_TEST(test_r990_only_scripts_are_opaque_in_the_first_of_several_shards)
 {
-    static const char *const statements[] = {"INSERT INTO t VALUES (7) RETURNING k",
-                                             "INSERT INTO hf_commands(words) VALUES ('[\"INCR\", \"{b}n\"]')",
-                                             "CREATE TABLE u(k)"};
-    static const char *const replies[] = {"7", "UNKNOWN", "OK"};
+    static const char *const statements[] = {
+        "INSERT INTO t VALUES (7) RETURNING k", "INSERT INTO hf_commands(words) VALUES ('[\"INCR\", \"{b}n\"]')",
+        "INSERT INTO hf_commands(words) VALUES ('[\"EVAL\", \"return 1\", 1, \"{b}n\"]')", "CREATE TABLE u(k)"};
+    static const char *const replies[] = {"7", "OK", "UNKNOWN", "OK"};
     struct sim *s = story_new(9904);
     struct story_answer a;
 
@@ -496,7 +496,7 @@ TCase *sql_mark_cases(void)
     tcase_add_loop_test(tc, test_r990_a_committed_write_has_the_reply_of_its_leader, 0, COUNT(committed) * LOSSES);
     tcase_add_loop_test(tc, test_r990_the_stream_of_a_committed_write_continues, 0, LOSSES);
     tcase_add_loop_test(tc, test_r990_a_tenant_has_the_reply_of_its_leader, 0, LOSSES);
-    tcase_add_loop_test(tc, test_r990_only_commands_are_opaque_in_the_first_of_several_shards, 0, 3);
+    tcase_add_loop_test(tc, test_r990_only_scripts_are_opaque_in_the_first_of_several_shards, 0, 4);
     tcase_add_loop_test(tc, test_r990_a_command_has_the_same_reply_as_without_a_failure, 0, 6);
     tcase_add_loop_test(tc, test_r990_a_reply_without_rows_is_small_in_the_log, 0, 2);
     tcase_add_test(tc, test_r991_a_write_that_has_only_missed_is_sent_again);
