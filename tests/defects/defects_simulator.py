@@ -18,8 +18,7 @@ defect("waiting-transfer-times-out", "R810", "a transfer receives nothing while 
        case=RESERVED)
 
 defect("sql-reports-an-intact-disk", "", "every 50th SQL statement fails with the error of a disk that is intact",
-       (RUN, "    s->removes = statement_removes(sql);\n",
-        "    static _Atomic unsigned n_statements;\n\n    s->removes = statement_removes(sql);\n"),
+       (RUN, "    s->removes =\n", "    static _Atomic unsigned n_statements;\n\n    s->removes =\n"),
        (RUN, "    else if (runs && r->is_aborted)\n",
         "    else if ($sql-reports-an-intact-disk && ++n_statements % 50 == 0)\n"
         "        run_fail(r, SQLITE_IOERR, \"cannot read the state database\");\n"
