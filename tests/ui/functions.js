@@ -106,7 +106,7 @@ export async function refused_or_outdated_functions_and_timers_are_not_shown_as_
     await succeed(['ACL', 'SETUSER', 'bidder', '+sql.stats']);
     await until('the figures', async () => (await figures(page, 'bid')) === '1 0 0');
     await page.route('**/ui/run', (route) => route.fulfill({ status: 403, json: { error: 'the page is off' } }));
-    await page.getByText('the page is off').waitFor();
+    await page.getByText('The node refuses this view: the page is off').waitFor();
     assert.equal(await page.locator('#view-functions table').count(), 0);
     await succeed(['SQL.DATABASE', 'DROP', 'guarded']);
 }
