@@ -144,13 +144,14 @@ export async function a_view_keeps_its_own_time_and_links_to_living_nodes() {
 
 export async function the_space_of_tenants_is_shown() {
     const name = 'spacious';
+    const page = await browser.open(url_of(1));
+    const megabytes = async () => Number(/^([\d.]+) MB/.exec(await cell(page, 'Space', 'keys', 'Size'))?.[1] ?? 0);
+    const before = await megabytes(); /* earlier tests have left keys */
 
     await cluster.run(['HF.TENANT', 'CREATE', name, 'secret']);
     await cluster.run(['HF.TENANT', 'USE', name], ['SET', 'bulk', 'v'.repeat(9000000)]);
-    const page = await browser.open(url_of(1));
-
     await row(page, 'Space', 'tenants').getByText(name).waitFor();
-    await until('the keys include them', async () => /^9(\.\d+)? MB/.test(await cell(page, 'Space', 'keys', 'Size')));
+    await until('the keys include them', async () => (await megabytes()) >= before + 8);
     await cluster.run(['HF.TENANT', 'DROP', name]);
 }
 
