@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A majority returns from disk snapshots. The intact node keeps its data, and writes stop until an operator decides.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_reverted.py [part of a test's name ...]"""
+import os
 import shutil
 
 import extension
@@ -38,6 +39,7 @@ def revert(c, intact, others, elections=1, meanwhile=lambda: None):
         assert c.leader(others).call("GET", "late") is None
     intact.resume()
     wait_for("the conflict", lambda: int(intact.info()["raft_conflict_index"]) >= applied)
+    wait_for("its record", lambda: os.path.exists(f"{intact.dir}/conflict"))
     return applied
 
 

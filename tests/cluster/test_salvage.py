@@ -82,7 +82,7 @@ def writer(key):
 
 def meet(intact, reverted):
     intact.start()
-    wait_for("the conflict", lambda: intact.counter("raft_conflict_index") > 0)
+    wait_for("the record of the conflict", lambda: os.path.exists(f"{intact.dir}/conflict"))  # it follows the gauge
     wait_for("the stop", lambda: all(os.path.exists(f"{node.dir}/write-stop") for node in reverted))
 
 
