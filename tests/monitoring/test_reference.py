@@ -20,13 +20,14 @@ INTRODUCTION = """# Metrics
 
 This page is generated from the output of a cluster (`tests/monitoring/test_reference.py --rewrite`); do not edit it.
 Each node serves its own metrics at `/metrics` on its HTTP port. Some appear only when their feature is in use, or only
-on the leader. Counters restart from 0 with the node. A histogram has the series `_bucket`, `_sum` and `_count`.
-Series with the label `tenant`, `user`, `database`, `table`, `function`, `topic` or `group` can need a login.
-[Monitoring](../operate/monitoring.md) describes that login, the alerts and the dashboard.
-
-| Metric | Type | Labels | Description |
-| --- | --- | --- | --- |
+on the leader. Series with the label `tenant`, `user`, `database`, `table`, `function`, `topic` or `group` can need a
+login. [Monitoring](../operate/monitoring.md) describes that login, the alerts and the dashboard.
 """
+SECTIONS = [
+    ({"counter", "gauge"}, "Counters and gauges",
+     "A metric whose name ends in `_total` is a counter, which restarts from 0 with the node. The others are gauges."),
+    ({"histogram"}, "Histograms", "Each has the series `_bucket`, `_sum` and `_count`."),
+]
 
 
 def registered():
@@ -49,9 +50,12 @@ def exported(nodes):
 
 
 def page_of(metrics):
-    return INTRODUCTION + "".join(
-        f"| `{name}` | {kind} | {', '.join(f'`{label}`' for label in labels)} | {description} |\n"
-        for name, (kind, labels, description) in sorted(metrics.items()))
+    page = INTRODUCTION
+    for kinds, title, text in SECTIONS:
+        page += f"\n## {title}\n\n{text}\n\n| Metric | Labels | Description |\n| --- | --- | --- |\n"
+        page += "".join(f"| `{name}` | {', '.join(f'`{label}`' for label in labels)} | {description} |\n"
+                        for name, (kind, labels, description) in sorted(metrics.items()) if kind in kinds)
+    return page
 
 
 def use_every_feature(c):
@@ -104,6 +108,8 @@ def test_the_reference_has_every_metric():
     assert omitted == PRIVATE, f"src/front/http/names.c must list the labels that are harmless: {omitted ^ PRIVATE}"
     assert registered() <= set(metrics), f"use_every_feature must bring about {registered() - set(metrics)}"
     assert all(text for _, _, text in metrics.values()), [name for name in metrics if not metrics[name][2]]
+    misnamed = [name for name, (kind, _, _) in metrics.items() if (kind == "counter") != name.endswith("_total")]
+    assert not misnamed, f"the names of counters, and no others, must end in _total: {misnamed}"
     if "--rewrite" in sys.argv:
         PAGE.write_text(page_of(metrics))
     differences = set(PAGE.read_text().splitlines()) ^ set(page_of(metrics).splitlines())
