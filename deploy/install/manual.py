@@ -205,6 +205,11 @@ def fenced(*blocks: list[str]) -> str:
     return "```\n" + "\n\n".join("\n".join(block) for block in blocks) + "\n```"
 
 
+def referring(item: Item, name: str, first: str) -> Item:
+    """An explanation of several lines is printed only for the first subcommand that has it."""
+    return (item[0], f"as for holdfast {first}") if name != first and len(item) > 2 else item
+
+
 def reference(program: str) -> str:
     """The usage and the lists of every subcommand. The descriptions are left to the help and the manual."""
     (_, top), *commands = helps(program)
@@ -228,7 +233,7 @@ def reference(program: str) -> str:
         blocks = [[re.split(" {2,}", way.removeprefix("usage:").strip())[0] for way in ways]]
         for title, found in titled_lists(text):
             if own := [item for item in found if item not in common and len(users[item]) < SHARED_BY]:
-                blocks.append([*title, *aligned(own)])
+                blocks.append([*title, *aligned([referring(item, name, users[item][0]) for item in own])])
         page += [f"## {name}", fenced(*blocks)]
     return "\n\n".join(page)
 

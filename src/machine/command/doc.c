@@ -2,6 +2,7 @@
 #include "command/doc.h"
 
 #include "base/assert.h"
+#include "base/util.h"
 #include "command/local_ops.h"
 #include "command/rows.h"
 
@@ -272,6 +273,19 @@ static bool is_for_tools(const struct hf_command *row)
     return false;
 }
 
+/* Omits an explanation of N and M that the introduction of the page gives. */
+static int complexity_len(const char *text)
+{
+    static const char *const usual[] = {" for M of N fields", " for M * named", " for M * returned",
+                                        " for M * removed",   " for M * moved", " for M ids"};
+    const char *end = strstr(text, " for ");
+
+    for (size_t i = 0; end != NULL && i < sizeof usual / sizeof usual[0]; i++)
+        if (hf_glob_match(hf_slice_str(usual[i]), hf_slice_str(end), false))
+            return (int)(end - text);
+    return (int)strlen(text);
+}
+
 static void put_command(struct hf_buf *out, const struct hf_command *row)
 {
     struct hf_buf usage = {0};
@@ -289,7 +303,7 @@ static void put_command(struct hf_buf *out, const struct hf_command *row)
     put_cell(out, hf_buf_slice(&usage));
     hf_buf_printf(out, "` | %s | ", kind(row));
     put_cell(out, hf_slice_str(row->doc.summary));
-    hf_buf_printf(out, " | %s | %s |\n", row->doc.complexity, row->doc.since);
+    hf_buf_printf(out, " | %.*s | %s |\n", complexity_len(row->doc.complexity), row->doc.complexity, row->doc.since);
     hf_buf_free(&usage);
 }
 
@@ -321,6 +335,8 @@ void hf_command_docs_markdown(struct hf_buf *out)
              "| node | is answered by the node that the client is connected to, and concerns that node |\n"
              "| cluster | is for operators; any node accepts it and replies when it has completed |\n\n"
              "\"Since\" is the version of Redis that introduced the command, or of Holdfast for its own commands.\n"
+             "Unless a complexity defines them, N is the number of elements in the key, and M the number that the "
+             "command\nnames, returns or removes. "
              "A command with subcommands also has `HELP`, which lists them.\n");
     for (size_t c = 0; c < sizeof(chapters) / sizeof(chapters[0]); c++) {
         hf_buf_printf(out, "\n## %s\n\n", chapters[c].title);

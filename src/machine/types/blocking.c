@@ -210,8 +210,7 @@ const struct hf_command hf_commands_blocking[] = {
     {WAITS("brpop", HF_OP_BRPOP, -3, 0, plan_keys, apply_brpop, waits_last), .keys = HF_ALL_KEYS_BUT_LAST,
      HF_EVENT(LIST, "rpop"),
      HF_DOC(HF_GROUP_LIST, "2.0.0", "O(K + log N) for K keys", "key:key... timeout:double",
-            "Removes the last element of the first non-empty list and returns the key and the element. Blocks until "
-            "one is available.")},
+            "Like BLPOP, but removes the last element.")},
     {WAITS("blmove", HF_OP_BLMOVE, 6, HF_CMD_DENYOOM, plan_blmove, apply_blmove, waits_for_source), .keys = HF_TWO_KEYS,
      .events.refine = hf_events_of_lmove,
      HF_DOC(HF_GROUP_LIST, "6.2.0", "O(log N)",
@@ -234,8 +233,7 @@ const struct hf_command hf_commands_blocking[] = {
     {WAITS("bzpopmax", HF_OP_BZPOPMAX, -3, HF_CMD_FAST, plan_keys, apply_bzpopmax, waits_last),
      .keys = HF_ALL_KEYS_BUT_LAST, HF_EVENT(ZSET, "zpopmax"),
      HF_DOC(HF_GROUP_SORTED_SET, "5.0.0", "O(K + log N) for K keys", "key:key... timeout:double",
-            "Removes the member with the highest score from the first non-empty sorted set and returns the key, member "
-            "and score. Blocks until one is available.")},
+            "Like BZPOPMIN, but removes the member with the highest score.")},
     {WAITS("bzmpop", HF_OP_BZMPOP, -5, 0, plan_bzmpop, apply_bzmpop, waits_first), .keys = HF_COUNTED_KEYS(2),
      .events.refine = hf_events_of_zmpop,
      HF_DOC(HF_GROUP_SORTED_SET, "7.0.0", "O(K + M log N) for K keys and M members returned",

@@ -569,8 +569,7 @@ const struct hf_command hf_commands_hash[] = {
         .keys = HF_ONE_KEY,
         .read = read_hscan,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Iterates over the fields of a hash. A field that exists throughout is returned at least "
-                           "once, even if the iteration continues on another node.",
+                .summary = "Like SCAN, but iterates over the fields of a hash.",
                 .since = "2.8.0",
                 .complexity = "O(log N) per call, O(N) to iterate over N fields",
                 .args = "key:key cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [NOVALUES]"},

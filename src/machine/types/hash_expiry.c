@@ -556,8 +556,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
         HF_EVENT(HASH, "hexpire"),
         .events.refine = events_of_hexpire,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Sets the expiry of fields of a hash in milliseconds from now. Returns for each field 1: "
-                           "set, 0: condition not met, 2: deleted, -2: no such field.",
+                .summary = "Like HEXPIRE, but in milliseconds.",
                 .since = "7.4.0",
                 .complexity = "O(M log N) for M of N fields",
                 .args = "key:key milliseconds:integer [NX | XX | GT | LT] FIELDS numfields:integer field:string..."},
@@ -574,8 +573,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
         HF_EVENT(HASH, "hexpire"),
         .events.refine = events_of_hexpire,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Sets the expiry of fields of a hash to a Unix time in seconds. Returns for each field 1: "
-                           "set, 0: condition not met, 2: deleted, -2: no such field.",
+                .summary = "Like HEXPIRE, but with a Unix time in seconds.",
                 .since = "7.4.0",
                 .complexity = "O(M log N) for M of N fields",
                 .args =
@@ -593,8 +591,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
         HF_EVENT(HASH, "hexpire"),
         .events.refine = events_of_hexpire,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Sets the expiry of fields of a hash to a Unix time in milliseconds. Returns for each field "
-                           "1: set, 0: condition not met, 2: deleted, -2: no such field.",
+                .summary = "Like HEXPIRE, but with a Unix time in milliseconds.",
                 .since = "7.4.0",
                 .complexity = "O(M log N) for M of N fields",
                 .args = "key:key unix-time-milliseconds:unix-time [NX | XX | GT | LT] FIELDS numfields:integer "
@@ -622,8 +619,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .keys = HF_ONE_KEY,
         .read = read_hpttl,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Returns the milliseconds until fields of a hash expire: -1 if a field has no expiry, -2 if "
-                           "it does not exist.",
+                .summary = "Like HTTL, but in milliseconds.",
                 .since = "7.4.0",
                 .complexity = "O(M log N) for M of N fields",
                 .args = "key:key FIELDS numfields:integer field:string..."},
@@ -636,8 +632,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .keys = HF_ONE_KEY,
         .read = read_hexpiretime,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Returns the Unix times in seconds at which fields of a hash expire: -1 if a field has no "
-                           "expiry, -2 if it does not exist.",
+                .summary = "Like HTTL, but returns Unix times in seconds.",
                 .since = "7.4.0",
                 .complexity = "O(M log N) for M of N fields",
                 .args = "key:key FIELDS numfields:integer field:string..."},
@@ -650,8 +645,7 @@ const struct hf_command hf_commands_hash_expiry[] = {
         .keys = HF_ONE_KEY,
         .read = read_hpexpiretime,
         .doc = {.group = HF_GROUP_HASH,
-                .summary = "Returns the Unix times in milliseconds at which fields of a hash expire: -1 if a field has "
-                           "no expiry, -2 if it does not exist.",
+                .summary = "Like HTTL, but returns Unix times in milliseconds.",
                 .since = "7.4.0",
                 .complexity = "O(M log N) for M of N fields",
                 .args = "key:key FIELDS numfields:integer field:string..."},

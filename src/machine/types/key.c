@@ -891,8 +891,7 @@ const struct hf_command hf_commands_key[] = {
         .keys = HF_ONE_KEY,
         .read = read_pttl,
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary =
-                    "Returns the milliseconds until a key expires: -1 if it has no expiry, -2 if it does not exist.",
+                .summary = "Like TTL, but in milliseconds.",
                 .since = "2.6.0",
                 .complexity = "O(1)",
                 .args = "key:key"},
@@ -917,8 +916,7 @@ const struct hf_command hf_commands_key[] = {
         .keys = HF_ONE_KEY,
         .read = read_pexpiretime,
         .doc = {.group = HF_GROUP_GENERIC,
-                .summary = "Returns the Unix time in milliseconds at which a key expires: -1 if it has no expiry, -2 "
-                           "if it does not exist.",
+                .summary = "Like EXPIRETIME, but in milliseconds.",
                 .since = "7.0.0",
                 .complexity = "O(1)",
                 .args = "key:key"},

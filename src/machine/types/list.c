@@ -731,7 +731,7 @@ const struct hf_command hf_commands_list[] = {
     {WRITE("rpop", HF_OP_RPOP, -2, HF_CMD_FAST | HF_CMD_MAY_READ, plan_pop, apply_rpop), .read = hf_read_empty_pop,
      .keys = HF_ONE_KEY, HF_PLANNED(KEY, 0), HF_EVENT(LIST, "rpop"),
      DOC("1.0.0", "O(log N + M) for M elements returned", "key:key [count:integer]",
-         "Removes and returns the last element of a list, or the last count elements in reverse order.")},
+         "Like LPOP, but from the end of the list, in reverse order.")},
     {WRITE("lmpop", HF_OP_LMPOP, -4, HF_CMD_MAY_READ, plan_lmpop, apply_lmpop), .read = hf_read_empty_pop,
      .keys = HF_COUNTED_KEYS(1), .events.refine = hf_events_of_lmpop,
      DOC("7.0.0", "O(K + log N + M) for K keys and M elements returned",

@@ -238,7 +238,6 @@ const struct hf_command hf_commands_set[] = {
     {ROW("sscan", -3, HF_CMD_READ, HF_ONE_KEY), .read = read_sscan,
      DOC("2.8.0", "O(log N) per call, O(N) for a full iteration",
          "key:key cursor:integer [MATCH pattern:pattern] [COUNT count:integer]",
-         "Iterates over the members of a set. A member that exists throughout is returned at least once, even if the "
-         "iteration continues on another node.")},
+         "Like SCAN, but iterates over the members of a set.")},
     {.name = NULL},
 };

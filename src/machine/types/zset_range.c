@@ -471,7 +471,7 @@ const struct hf_command hf_commands_zset_range[] = {
          "Returns the members in a lexicographic range. All scores must be equal."),
     READ("zrevrangebylex", -4, 0, read_zrevrangebylex, "2.8.9", FOUND,
          "key:key max:string min:string [LIMIT offset:integer count:integer]",
-         "Returns the members in a lexicographic range, in descending order. All scores must be equal."),
+         "Like ZRANGEBYLEX, but in descending order."),
     READ("zcount", 4, HF_CMD_FAST, read_zcount, "2.0.0", "O(log N)", "key:key min:double max:double",
          "Counts the members in a range of scores."),
     READ("zlexcount", 4, HF_CMD_FAST, read_zlexcount, "2.8.9", "O(log N)", "key:key min:string max:string",
