@@ -3,6 +3,16 @@
 
 Each command, Kafka API and HTTP route has templates (growing_requests.py), which are sent in each shape of the data and
 the arguments (growing_data.py). docs/internals/testing.md describes the method.
+
+The node runs under tests/perf/counter_tool.c, which counts like Callgrind at seven times its speed. The count
+includes the loop thread. It omits the threads of SQL, which have a time limit, and those that write the database.
+All data is in the cache.
+
+The steps of a request are the increase of work_steps_total, plus an allowance for the values in the request and the
+reply, and for the data that it removes. A request with more than INSTRUCTIONS_PER_STEP_USUAL runs again at four
+times the size. It fails if it then exceeds INSTRUCTIONS_PER_STEP_MAX or GROWTH_MAX. No limit can end a Kafka write,
+so its steps must not grow with the product of its size and that of the data.
+
 Run: HOLDFASTD=build-counted/holdfastd [SEED=7] [NAMES="lrem Fetch /dump"] [PROFILES=DIR] \\
      tests/cluster/test_amplification_work.py every_request_counts"""
 import contextlib

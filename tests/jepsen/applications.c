@@ -1,4 +1,8 @@
-/* applications.c: the processes that use the extension. See application.h. */
+/* applications.c: the processes that use the extension. See application.h.
+ *
+ * There are three applications, so several clients share a cache and a session. One prefers the leader, and the
+ * others use any node. Connections differ in their timeouts, of which some are shorter than a commit. A client runs
+ * two thirds of its SQL transactions through the extension, and the others on the server. */
 #include "jepsen/application.h"
 #include "jepsen/faults.h"
 

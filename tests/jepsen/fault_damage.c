@@ -1,5 +1,9 @@
 /* fault_damage.c: makes one node at a time suffer a damaged file, a lost disk or an incorrect apply. The node must
- * repair itself without any command; to that end the nodes scrub once a second. */
+ * repair itself without any command; to that end the nodes scrub once a second.
+ *
+ * Two cases are avoided, in which the guarantees are weaker. An entry is applied incorrectly only to a key that no
+ * client reads. A journal that has lost its last writes can appear intact, so that damage is injected only after the
+ * other nodes have all entries that the node has acknowledged. */
 #include "jepsen/damage.h"
 #include "jepsen/faults.h"
 

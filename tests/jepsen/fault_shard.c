@@ -4,7 +4,15 @@
  * The nodes wait at a crash point in each step. Meanwhile the tool is killed and started again, and then the leader of
  * shard 0 is killed. The nodes continue at that moment, so the rest of the step coincides with the election.
  *
- * hj_wait_ms calls hj_shards_advance, so that the other faults occur during all this. */
+ * hj_wait_ms calls hj_shards_advance, so that the other faults occur during all this.
+ *
+ * The steps are: learners catch up (also in a move), the split is logged, the fork, `finish`, and the cleanup. Every
+ * third move replaces a node that is down. The faults `member` and `damage` occur between two changes, in one shard.
+ *
+ * Data that changes together has one hash tag, and that of `ledger` moves in the first split. The clients of `cache`
+ * and `news`, and half of those of `append` and `bank`, use the cluster port; `news` uses shard channels. Those of
+ * `broker` and `copy` follow Metadata and FindCoordinator, except for one request in ten, and their transactions
+ * span shards. */
 #include "jepsen/shards.h"
 
 #include "base/mem.h"

@@ -1,5 +1,10 @@
 /* restore.c: --restore. A thread makes restore points while the clients work and the faults occur. After the run, one
- * of them is restored into a second cluster, which has one node for each shard, at the addresses of the first. */
+ * of them is restored into a second cluster, which has one node for each shard, at the addresses of the first.
+ *
+ * The thread sends HF.ARCHIVE SYNC about twice a second, or runs `holdfast backup` every two seconds. With --shards,
+ * only seeds that are divisible by 3 may choose a point before the first split. After the restore, the workloads
+ * read all their data, continue for two seconds without faults, and read it again. `copy` continues from the
+ * restored offsets, across the gap in each partition. */
 #include "jepsen/shards.h"
 
 #include "base/mem.h"

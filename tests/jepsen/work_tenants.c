@@ -3,7 +3,10 @@
  * creates them again.
  *
  * A tenant's password is the number of its life, which a restore continues. Clients identify a realm by the version of
- * a key that is written once, and again by each restore. */
+ * a key that is written once, and again by each restore.
+ *
+ * The operator acts about once a second. It restores by export and import, and with --restore archive half of the
+ * time by `holdfast tenant restore --at`. */
 #include "jepsen/application.h"
 #include "jepsen/shards.h"
 #include "jepsen/sql.h"

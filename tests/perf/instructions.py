@@ -3,7 +3,10 @@
 
   tests/perf/instructions.py [--build DIR] [--profiles DIR] [WORKLOAD ...]
 
-docs/internals/instructions.md describes the method."""
+docs/internals/instructions.md describes the method.
+
+In most workloads, 50 clients send their requests to the leader in rounds, with 1,000 keys of 16 bytes and values of
+100 bytes. Kafka's batches have 16 KB and come from four idempotent producers. An error reply fails the run."""
 import argparse
 import contextlib
 import pathlib

@@ -1,4 +1,7 @@
-"""What the soak test records of a process, a node and a directory."""
+"""What the soak test records of a process, a node and a directory.
+
+Memory is allocated and resident anonymous memory, without the tier's cache. The bases of the archive count only as
+files. A latency is the fastest of five writes, fetches or queries."""
 import contextlib
 import os
 import re

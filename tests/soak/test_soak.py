@@ -2,6 +2,15 @@
 """Two shards with a tier and an archive serve data of constant size for hours, under faults. Nothing may grow.
 See docs/internals/endurance.md.
 
+Each shard has three nodes, and a permanent tenant with the same load as the root. Twelve further tenants are created
+each minute. Two of the four processes with the SQLite extension are in tenants. Data expires after four minutes, and
+each write is read back after 40 seconds.
+
+Two nodes of each shard and the extension's processes are never restarted, and shard 1 keeps its leader, because a
+restart or an election would hide a leak. Caches, journals and retentions are small. The common log and the ring of
+recent digests have fixed limits, so the test fills them first, which takes several minutes. glibc's thread caches
+are disabled, because it counts them as allocated.
+
 Run: HOLDFASTD=build/holdfastd [HF_SOAK_MINUTES=120] [HF_SOAK_DIR=build-soak] tests/soak/test_soak.py"""
 import contextlib
 import json

@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
 """Judges the samples of a soak test, also of one that is still running. See docs/internals/endurance.md.
 
+Times depend on the machine's other work, so a time has a trend only if its ratio to that of the control has one too.
+The control is a single node that is created anew after each fault.
+
 Run: tests/soak/trend.py SAMPLES"""
 import json
 import sys
