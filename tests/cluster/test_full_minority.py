@@ -3,6 +3,7 @@
 import os
 
 from clusters import MIB
+from failovers import PATIENT, Writing, by_label, counters, fail_over, frozen, killed, verify
 from harness import Cluster, Load, at, only_in_full, run_tests, tool, wait_for
 from kafka_wire import Kafka
 from logins import ALL, verdicts
@@ -91,6 +92,21 @@ def test_a_full_leader_hands_over_and_passes_its_clients_on():
         assert load.stop().refused == 0
         load.verify()
         catch_up(c)
+
+
+def test_a_stopped_node_learns_the_outcomes_of_a_failover():
+    """With five nodes, the majority does not need it afterwards either, so its own log never has these writes."""
+    c = Cluster(5, OPTIONS + PATIENT)
+    full = c.nodes[-1]
+    with on_disks(c, {full.dir: 200}):
+        lead(c, c.nodes[0])
+        stop(full)
+        index, clients = full.status()["last_index"], counters(30)
+        for fault in frozen, killed:
+            fail_over(Writing(clients, [full]), fault(c.settle(c.nodes[:-1])))
+        verify(clients, c.settle(c.nodes[:-1]).conn())
+        assert by_label(full, "resolved_calls_total") and not by_label(full, "unknown_replies_total")
+        assert full.status()["last_index"] == index
 
 
 def test_r934_a_stopped_node_that_has_missed_a_change_of_users():

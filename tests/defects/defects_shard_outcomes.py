@@ -18,12 +18,12 @@ defect("marks-before-a-start-are-denied", "R995", "a node reports that the entri
        case="schedules test_a_restarted_shard_does_not_deny_a_write")
 
 defect("unapplied-marks-are-denied", "R996", "an answer covers entries whose marks are not recorded yet",
-       (WITNESS, "    if (after < d->witness.after)\n",
-        "    if ($unapplied-marks-are-denied)\n        p = NULL;\n    if (after < d->witness.after)\n"),
+       (WITNESS, "    if (after < begin)\n",
+        "    if ($unapplied-marks-are-denied)\n        p = NULL;\n    if (after < begin)\n"),
        case=APPLYING)
 
 defect("gap-in-an-answer-is-ignored", "R997", "a write counts as absent although the answer begins after its sending",
-       (INQUIRE, "w->seen_index < after ||", "(w->seen_index < after && !$gap-in-an-answer-is-ignored) ||"),
+       (INQUIRE, "w->has_gap |= is_omitted;", "w->has_gap |= is_omitted && !$gap-in-an-answer-is-ignored;"),
        case=FORGOTTEN)
 
 defect("recovered-shard-is-believed", "R998", "a write is sent again because a recovered shard lacks it",
@@ -31,13 +31,14 @@ defect("recovered-shard-is-believed", "R998", "a write is sent again because a r
        case="schedules test_a_write_to_a_recovered_shard_is_not_sent_again")
 
 defect("new-view-closes-calls", "R999", "a write to another shard is sent again as soon as that has a new leader",
-       (RESOLVE, "req->op.watch.seen_term :",
-        "($new-view-closes-calls ? d->foreign->term : req->op.watch.seen_term) :"),
+       (RESOLVE, "    struct hf_link *link;\n    struct fence *f;\n",
+        "    struct hf_link *link;\n    struct fence *f;\n\n"
+        "    if ($new-view-closes-calls && d->foreign)\n        seen_term = d->foreign->term;\n"),
        case=APPLYING)
 
 defect("foreign-fence-closes-at-once", "R999", "a write to another shard is sent again once its fence is answered",
-       (RESOLVE, "req->op.watch.seen_index :",
-        "($foreign-fence-closes-at-once ? UINT64_MAX : req->op.watch.seen_index) :"),
+       (RESOLVE, "hf_inquiry_seen_index(d, &req->op.watch);",
+        "$foreign-fence-closes-at-once && d->foreign ? UINT64_MAX : hf_inquiry_seen_index(d, &req->op.watch);"),
        case=APPLYING)
 
 defect("idle-link-has-an-old-index", "R1000", "a node learns the index of another shard only from replies",
@@ -54,6 +55,6 @@ defect("inquiry-begins-at-the-loss", "R1002", "an inquiry begins at the newest i
        (INQUIRE, "    d->inquiry.next_ms = now_ms + PAUSE_MS;\n",
         "    d->inquiry.next_ms = now_ms + PAUSE_MS;\n"
         "    HF_LIST_EACH (struct hf_watch, w, &d->watch.calls, in_list)\n"
-        "        if ($inquiry-begins-at-the-loss)\n"
+        "        if ($inquiry-begins-at-the-loss && d->foreign)\n"
         "            w->seen_index = d->foreign->index;\n"),
        case="schedules test_lost_writes_to_another_shard_get_their_replies")

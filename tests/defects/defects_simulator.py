@@ -70,6 +70,6 @@ defect("repair-makes-every-write-unknown", "", "outcomes: a node that is catchin
        case="schedules test_catching_up_explains_only_the_writes_that_it_applies")
 
 defect("former-leader-reports-a-gap", "R995", "outcomes: a restarted leader's answer makes a recorded write UNKNOWN",
-       ("src/shard/dispatch/witness.c", "d->witness.after && !hf_dispatch_leads(d))",
-        "d->witness.after && !hf_dispatch_leads(d) && !$former-leader-reports-a-gap)"),
+       ("src/shard/dispatch/witness.c", "begin && !hf_dispatch_leads(d))",
+        "begin && !hf_dispatch_leads(d) && !$former-leader-reports-a-gap)"),
        case="schedules test_a_restarted_leader_leaves_the_answer_to_its_successor")

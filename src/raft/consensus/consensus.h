@@ -358,6 +358,12 @@ void hf_consensus_review_disks(struct hf_consensus *c);
 void hf_consensus_let_catch_up(struct hf_consensus *c);
 /* Whether the leader has excused this node, so that its state falls behind indefinitely. */
 bool hf_consensus_is_excused(const struct hf_consensus *c);
+/* An excused node does not see commits. It keeps the highest committed index of which the current term's leader has
+ * told it; 0 = none. */
+void hf_consensus_note_told(struct hf_consensus *c, uint64_t term, uint64_t index);
+uint64_t hf_consensus_told_index(const struct hf_consensus *c);
+/* Whether the disk of another running member is low. */
+bool hf_consensus_has_low_member(const struct hf_consensus *c);
 /* Users or passwords have changed at this committed index, or before it. A leader tells the excused members at once. */
 void hf_consensus_announce_users(struct hf_consensus *c, uint64_t index);
 /* Whether a leader has announced a change that a state with this index may lack. */

@@ -95,6 +95,7 @@ struct hf_room {
     uint64_t excused_until_ms;        /* the leader has excused this node */
     uint64_t users_index;             /* this node's users and passwords have not changed since */
     uint64_t needed_index;            /* that of the leader, when it last excused this node */
+    uint64_t told_term, told_index;   /* see hf_consensus_told_index */
     uint64_t handover_ms;             /* no leadership transfer for lack of space begins earlier */
 };
 

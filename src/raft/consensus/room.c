@@ -30,6 +30,11 @@ struct room_message {
     uint8_t users_index[8]; /* by which the last change of users or passwords was applied */
 };
 
+/* Follows it if the sender leads. Heartbeats do not tell this, because they name only entries that the member has. */
+struct room_commit {
+    uint8_t term[8], commit_index[8];
+};
+
 static bool is_voter(const struct hf_consensus *c, uint64_t id)
 {
     const struct raft_server *s = c->is_raft_open ? hf_consensus_server(c, id) : NULL;
@@ -125,11 +130,16 @@ uint64_t hf_consensus_find_disk(const struct hf_consensus *c, enum hf_disk_flags
 
 static void send_room(struct hf_consensus *c, const struct hf_other *o)
 {
-    struct room_message m = {.flags = hf_consensus_is_leader(c) && o->room.excused_ms != 0 ? FLAG_EXCUSED : 0};
+    struct {
+        struct room_message room;
+        struct room_commit commit;
+    } m = {.room.flags = hf_consensus_is_leader(c) && o->room.excused_ms != 0 ? FLAG_EXCUSED : 0};
 
-    hf_store_u64(m.data_bytes, c->room.data_bytes);
-    hf_store_u64(m.users_index, c->room.users_index);
-    hf_consensus_send_note(c, o->id, HF_MSG_ROOM, hf_slice(&m, sizeof m));
+    hf_store_u64(m.room.data_bytes, c->room.data_bytes);
+    hf_store_u64(m.room.users_index, c->room.users_index);
+    hf_store_u64(m.commit.term, c->raft.current_term);
+    hf_store_u64(m.commit.commit_index, c->commit_index);
+    hf_consensus_send_note(c, o->id, HF_MSG_ROOM, hf_slice(&m, hf_consensus_is_leader(c) ? sizeof m : sizeof m.room));
 }
 
 void hf_consensus_send_room(struct hf_consensus *c, uint64_t to)
@@ -142,10 +152,12 @@ void hf_consensus_send_room(struct hf_consensus *c, uint64_t to)
 
 void hf_consensus_on_room(struct hf_consensus *c, uint64_t from, struct hf_slice payload)
 {
-    const struct room_message *m = (const void *)payload.ptr;
+    struct hf_reader in = hf_reader(payload);
+    const struct room_message *m = (const void *)hf_reader_take(&in, sizeof *m);
+    const struct room_commit *commit = (const void *)hf_reader_take(&in, sizeof *commit);
     struct hf_other *o = hf_consensus_other(c, from);
 
-    if (payload.len < sizeof *m || !o)
+    if (!m || !o)
         return;
     o->room.data_bytes = hf_load_u64(m->data_bytes);
     if (from != hf_consensus_leader(c))
@@ -153,6 +165,29 @@ void hf_consensus_on_room(struct hf_consensus *c, uint64_t from, struct hf_slice
     c->room.excused_until_ms = m->flags & FLAG_EXCUSED ? hf_consensus_now(c) + EXCUSE_VALID_MS : 0;
     if (m->flags & FLAG_EXCUSED)
         c->room.needed_index = hf_load_u64(m->users_index);
+    if (commit)
+        hf_consensus_note_told(c, hf_load_u64(commit->term), hf_load_u64(commit->commit_index));
+}
+
+void hf_consensus_note_told(struct hf_consensus *c, uint64_t term, uint64_t index)
+{
+    if (term != c->raft.current_term || index <= hf_consensus_told_index(c))
+        return;
+    c->room.told_term = term;
+    c->room.told_index = index;
+}
+
+uint64_t hf_consensus_told_index(const struct hf_consensus *c)
+{
+    return c->room.told_term == c->raft.current_term ? c->room.told_index : 0;
+}
+
+bool hf_consensus_has_low_member(const struct hf_consensus *c)
+{
+    for (const struct hf_other *o = c->others; o < c->others + c->n_others; o++)
+        if ((o->disk & HF_DISK_LOW) && hf_consensus_now(c) - o->wall_heard_ms <= REPORT_VALID_MS)
+            return true;
+    return false;
 }
 
 void hf_consensus_announce_users(struct hf_consensus *c, uint64_t index)

@@ -991,7 +991,7 @@ void hf_dispatcher_on_role(struct hf_dispatcher *d)
 {
     /* In the run, because the proposer may hear of the role after us. */
     d->wakes_all = true;
-    if (d->foreign) { /* its next leader may know what became of the calls */
+    if (d->is_bypassing) { /* its next leader may know what became of the calls */
         d->watch.is_resolving = true;
         hf_resolve_wake(d);
     }

@@ -173,7 +173,7 @@ struct hf_watch {
     const struct hf_state_read *read; /* of a read: runs in that entry, before a later write of its lane */
     struct hf_slice carried;          /* by that mark */
     uint64_t held_ms;                 /* since when (boot clock); 0 = the proxy still has the call */
-    uint64_t seen_index;              /* of another shard's log: up to which all its marks are known */
+    uint64_t seen_index;              /* up to which all its marks are known without this node's log */
     uint64_t seen_term;               /* of an entry up to there */
     uint32_t position;
     bool is_opaque, has_gap, is_lost;

@@ -262,7 +262,9 @@ struct hf_dispatcher {
     struct {
         struct hf_list pending, chunks; /* both in log order */
         uint64_t after;                 /* they have every mark of another shard's call after this index */
+        uint64_t members_after;         /* and of a member's call, after both indexes */
         uint64_t term;                  /* of the last entry that was seen */
+        bool is_for_members;            /* the current entry */
         size_t bytes;
         struct hf_timer timer;
     } witness;
@@ -557,6 +559,8 @@ void hf_resolve_count_error(struct hf_dispatcher *d, struct hf_dispatch_req *req
 
 /* inquire.c: asks for the further marks of the call's stream, unless an inquiry is in flight or was sent just now. */
 void hf_inquire(struct hf_dispatcher *d, const struct hf_dispatch_req *req);
+/* Up to which index the marks of a call without a gap are known, from answers or from this node's log. */
+uint64_t hf_inquiry_seen_index(const struct hf_dispatcher *d, const struct hf_watch *w);
 
 /* witness.c writes the answer to an inquiry, and inquire.c reads it: a head, and a record for each run of marks. */
 struct hf_answer_head {

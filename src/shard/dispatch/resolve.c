@@ -83,8 +83,8 @@ static struct fence *fence_of(struct hf_dispatcher *d, const struct hf_dispatch_
  * no later term will come, so this asks for a fence. */
 static bool is_closed(struct hf_dispatcher *d, const struct hf_dispatch_req *req)
 {
-    uint64_t seen_term = d->foreign ? req->op.watch.seen_term : d->watch.term;
-    uint64_t seen_index = d->foreign ? req->op.watch.seen_index : d->watch.index;
+    uint64_t seen_term = req->op.watch.seen_term > d->watch.term ? req->op.watch.seen_term : d->watch.term;
+    uint64_t seen_index = hf_inquiry_seen_index(d, &req->op.watch);
     struct hf_link *link;
     struct fence *f;
 
@@ -245,7 +245,8 @@ void hf_resolve(struct hf_dispatcher *d)
 
         HF_ASSERT(req->state == REQ_STARTED && lane->kind == KIND_FORWARDED && lane->d == d);
         HF_ASSERT(req->term == lane->term && lane->n_held <= lane->n_in_flight);
-        if (d->foreign && !is_final && !d->is_stopped && (req->op.watch.held_ms != 0 || req->term < d->foreign->term)) {
+        if (d->is_bypassing && !is_final && !d->is_stopped &&
+            (req->op.watch.held_ms != 0 || req->term < hf_dispatch_term(d))) {
             hf_inquire(d, req);
             d->watch.is_resolving = true;
         }

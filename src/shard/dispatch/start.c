@@ -533,6 +533,8 @@ static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_fate fate, st
     }
     if (d->foreign)
         hf_foreign_note_index(d->foreign, call->index);
+    else if (d->is_bypassing)
+        hf_consensus_note_told(d->consensus, lane->term, call->index);
     if (call->wants_mark && hf_resolve_hold(req, fate, reply))
         return;
     switch (fate) {

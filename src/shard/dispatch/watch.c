@@ -55,7 +55,8 @@ static void drop_spare(struct hf_watch *w)
 void hf_watch_begin(struct hf_dispatcher *d, struct hf_dispatch_req *req)
 {
     HF_ASSERT(req->op.call.wants_mark && req->op.call.stream_id != 0);
-    req->op.watch = (struct hf_watch){.seen_index = d->foreign ? d->foreign->index : 0};
+    req->op.watch =
+        (struct hf_watch){.seen_index = d->foreign ? d->foreign->index : hf_consensus_told_index(d->consensus)};
     hf_table_add(&d->watch.by_number, &req->op.watch.link, hf_proxy_number(req->op.call.sequence));
     hf_list_append(&d->watch.calls, &req->op.watch.in_list);
     if (!d->foreign && hf_inline_is_possible(req))
@@ -128,26 +129,6 @@ static bool is_opaque(const struct hf_dispatcher *d, enum hf_mark_kind kind)
     return kind != HF_MARK_PLAIN && (kind != HF_MARK_CARRIED || !d->home->sql.resolve);
 }
 
-void hf_watch_adopt(struct hf_dispatch_req *req, uint64_t index, const struct hf_mark *mark, struct hf_slice reply)
-{
-    struct hf_watch *w = &req->op.watch;
-    struct hf_apply_result *result;
-
-    drop_spare(w);
-    w->is_opaque |= is_opaque(req->lane->d, mark->kind) || !hf_reply_is_valid(reply);
-    if (w->is_opaque)
-        return;
-    w->spares = hf_malloc(sizeof *w->spares);
-    *w->spares = (struct hf_spares){.index = index, .n_commands = 1, .n_calls = 1, .is_applied = true};
-    result = &w->spares->apply.result;
-    *result = (struct hf_apply_result){.end = hf_malloc(sizeof *result->end), .n = 1};
-    *result->end = (uint32_t)reply.len;
-    hf_buf_put(&result->replies.buf, reply.ptr, reply.len);
-    hf_buf_put(&result->replies.buf, mark->reply.ptr, mark->reply.len);
-    w->position = 0;
-    w->carried = hf_slice(mark->kind == HF_MARK_CARRIED ? result->replies.buf.data + reply.len : NULL, mark->reply.len);
-}
-
 static void add_read(struct hf_spares *s, struct hf_dispatch_req *req, uint32_t position)
 {
     struct hf_state_read read = {.account = req->turn.flow->sharer->link.hash,
@@ -188,6 +169,27 @@ static void place_reads(struct hf_spares *s, const struct hf_dispatch_req *write
     }
 }
 
+void hf_watch_adopt(struct hf_dispatch_req *req, uint64_t index, const struct hf_mark *mark, struct hf_slice reply)
+{
+    struct hf_watch *w = &req->op.watch;
+    struct hf_apply_result *result;
+
+    place_reads(NULL, req, 0); /* the state that preceded the write is not here */
+    drop_spare(w);
+    w->is_opaque |= is_opaque(req->lane->d, mark->kind) || !hf_reply_is_valid(reply);
+    if (w->is_opaque)
+        return;
+    w->spares = hf_malloc(sizeof *w->spares);
+    *w->spares = (struct hf_spares){.index = index, .n_commands = 1, .n_calls = 1, .is_applied = true};
+    result = &w->spares->apply.result;
+    *result = (struct hf_apply_result){.end = hf_malloc(sizeof *result->end), .n = 1};
+    *result->end = (uint32_t)reply.len;
+    hf_buf_put(&result->replies.buf, reply.ptr, reply.len);
+    hf_buf_put(&result->replies.buf, mark->reply.ptr, mark->reply.len);
+    w->position = 0;
+    w->carried = hf_slice(mark->kind == HF_MARK_CARRIED ? result->replies.buf.data + reply.len : NULL, mark->reply.len);
+}
+
 /* Returns the request for the spare replies, or NULL if none is needed or possible. A later mark of a call replaces the
  * spare of an earlier one, because a call is proposed again only if that had no effect. */
 static struct hf_spares *read_marks(struct hf_dispatcher *d, struct hf_log_entry *e, bool may_keep)
@@ -201,6 +203,8 @@ static struct hf_spares *read_marks(struct hf_dispatcher *d, struct hf_log_entry
             const struct hf_dispatch_req *req = w ? HF_CONTAINER_OF(w, struct hf_dispatch_req, op.watch) : NULL;
 
             if (req == NULL || req->op.call.stream_id != r.mark.stream) /* numbers repeat after a restart (R984) */
+                continue;
+            if (e->index <= w->seen_index) /* an inquiry has reported it, and perhaps a later mark of the call */
                 continue;
             drop_spare(w);
             w->is_opaque |= is_opaque(d, r.mark.kind);
@@ -227,7 +231,10 @@ static struct hf_spares *read_marks(struct hf_dispatcher *d, struct hf_log_entry
 static inline struct hf_state_entry *witness(struct hf_dispatcher *d, struct hf_log_entry *e,
                                              struct hf_state_entry *apply, uint64_t *accounts)
 {
-    if (d->is_sharded && !d->watch.is_distrusted)
+    d->witness.is_for_members = hf_consensus_has_low_member(d->consensus);
+    if (!d->witness.is_for_members && e->index > d->witness.members_after)
+        d->witness.members_after = e->index;
+    if ((d->is_sharded || d->witness.is_for_members) && !d->watch.is_distrusted)
         return hf_witness_entry(d, e, apply, accounts);
     if (e->index > d->witness.after)
         d->witness.after = e->index;

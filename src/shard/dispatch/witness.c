@@ -1,6 +1,7 @@
 /* witness.c: keeps the recent marks of other shards' calls with their replies, and answers inquiries about them
  * (inquire.c). Every member does so, because it may be the next leader. It reports only on committed entries, so an
- * answer is true whatever its role is.
+ * answer is true whatever its role is. While a member's disk is low, the calls of the shard's own members count as
+ * well, because that member may receive no entries.
  *
  * Invariant: the chunks have every mark of another shard's call in the entries after witness.after and before the first
  * pending one. An answer covers only that range, because the asker sends a write again if it has no mark there.
@@ -29,6 +30,7 @@ struct pending {
     struct hf_dispatcher *d;
     struct hf_log_entry *entry;
     uint64_t previous_term;
+    bool is_for_members;
     void (*cb)(struct hf_state_entry *req); /* of the request that it has intercepted, or NULL if it uses `own` */
     void *data;
     struct hf_state_entry own;
@@ -85,10 +87,10 @@ static struct chunk *open_chunk(struct hf_dispatcher *d)
     return c;
 }
 
-static bool next_foreign(struct hf_marks_reader *r)
+static bool next_kept(struct hf_marks_reader *r, bool is_for_members)
 {
     while (hf_marks_next(r))
-        if (r->mark.stream & HF_PROXY_OTHER_SHARD)
+        if (is_for_members || (r->mark.stream & HF_PROXY_OTHER_SHARD))
             return true;
     return false;
 }
@@ -120,8 +122,10 @@ static void put_run(struct hf_buf *out, uint64_t index, const struct hf_marks_re
     hf_store_u32(head->run_bytes, (uint32_t)(out->len - start - sizeof *head));
 }
 
-static void keep(struct hf_dispatcher *d, const struct hf_log_entry *e, const struct hf_state_entry *apply)
+static void keep(const struct pending *p, const struct hf_state_entry *apply)
 {
+    struct hf_dispatcher *d = p->d;
+    const struct hf_log_entry *e = p->entry;
     struct hf_marks_reader r = hf_marks_reader(hf_slice(e->data, e->len));
     struct chunk *c;
     size_t len;
@@ -134,7 +138,7 @@ static void keep(struct hf_dispatcher *d, const struct hf_log_entry *e, const st
     HF_ASSERT(c->last_index <
               e->index); /* after a repair, the entries that are delivered again precede witness.after */
     len = c->records.len;
-    while (next_foreign(&r))
+    while (next_kept(&r, p->is_for_members))
         put_run(&c->records, e->index, &r, &apply->result, KEPT_BYTES_MAX / 2);
     c->last_index = e->index;
     d->witness.bytes += c->records.len - len;
@@ -146,7 +150,7 @@ static void on_applied(struct hf_state_entry *apply)
 {
     struct pending *p = apply->data;
 
-    keep(p->d, p->entry, apply);
+    keep(p, apply);
     hf_list_remove(&p->d->witness.pending, &p->in_list);
     hf_log_entry_unref(p->entry);
     apply->cb = p->cb;
@@ -158,7 +162,7 @@ static void on_applied(struct hf_state_entry *apply)
     hf_free(p);
 }
 
-/* An entry with marks of another shard is pending until it is applied, because its records need the replies. */
+/* An entry with such marks is pending until it is applied, because its records need the replies. */
 struct hf_state_entry *hf_witness_entry(struct hf_dispatcher *d, struct hf_log_entry *e, struct hf_state_entry *apply,
                                         uint64_t *accounts)
 {
@@ -171,13 +175,16 @@ struct hf_state_entry *hf_witness_entry(struct hf_dispatcher *d, struct hf_log_e
     if (e->type != HF_ENTRY_COMMAND)
         return apply;
     r = hf_marks_reader(hf_slice(e->data, e->len));
-    if (!next_foreign(&r)) {
+    if (!next_kept(&r, d->witness.is_for_members)) {
         if (r.in.failed) /* the unreadable part may have a mark */
             hf_witness_forget(d, e->index);
         return apply;
     }
     p = hf_malloc(sizeof *p + (apply ? 0 : r.n_commands * sizeof *p->accounts));
-    *p = (struct pending){.d = d, .entry = hf_log_entry_ref(e), .previous_term = previous_term};
+    *p = (struct pending){.d = d,
+                          .entry = hf_log_entry_ref(e),
+                          .previous_term = previous_term,
+                          .is_for_members = d->witness.is_for_members};
     if (apply == NULL) {
         apply = &p->own;
         accounts = p->accounts;
@@ -186,7 +193,7 @@ struct hf_state_entry *hf_witness_entry(struct hf_dispatcher *d, struct hf_log_e
     do {
         for (uint32_t i = 0; accounts != NULL && i < r.count; i++)
             accounts[r.position + i] = 0; /* the reply is wanted, on the account of the node */
-    } while (next_foreign(&r));
+    } while (next_kept(&r, p->is_for_members));
     if (r.in.failed)
         hf_witness_forget(d, e->index);
     p->cb = apply->cb;
@@ -215,18 +222,20 @@ void hf_witness_answer(void *state, uint64_t sequence, uint64_t after, uint64_t 
     const struct hf_dispatcher *d = asker->d;
     /* The answer ends before the first entry whose marks are not recorded yet (R996). */
     const struct pending *p = HF_LIST_FIRST(struct pending, &d->witness.pending, in_list);
+    bool is_foreign = stream_id & HF_PROXY_OTHER_SHARD;
+    uint64_t begin =
+        is_foreign || d->witness.after > d->witness.members_after ? d->witness.after : d->witness.members_after;
     struct hf_answer_head head;
     struct hf_buf out = {0};
 
     /* A gap makes the asker's writes UNKNOWN for good, whereas it repeats an inquiry that is refused. So only the
      * leader reports a gap: a former one that has restarted lacks the marks that its successor may have. */
-    if (!(stream_id & HF_PROXY_OTHER_SHARD) || !d->is_sharded || d->watch.is_distrusted ||
-        (after < d->witness.after && !hf_dispatch_leads(d))) {
+    if ((is_foreign && !d->is_sharded) || d->watch.is_distrusted || (after < begin && !hf_dispatch_leads(d))) {
         hf_proxy_refuse(asker->remote, sequence);
         return;
     }
-    if (after < d->witness.after)
-        after = d->witness.after;
+    if (after < begin)
+        after = begin;
     hf_store_u64(head.after, after);
     hf_store_u64(head.index, p ? p->entry->index - 1 : d->watch.index);
     hf_store_u64(head.term, p ? p->previous_term : d->witness.term);

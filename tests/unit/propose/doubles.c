@@ -247,6 +247,25 @@ uint64_t hf_consensus_own_term_index(const struct hf_consensus *c)
     return c->own_term_index;
 }
 
+void hf_consensus_note_told(struct hf_consensus *c, uint64_t term, uint64_t index)
+{
+    (void)c;
+    (void)term;
+    (void)index;
+}
+
+uint64_t hf_consensus_told_index(const struct hf_consensus *c)
+{
+    (void)c;
+    return 0;
+}
+
+bool hf_consensus_has_low_member(const struct hf_consensus *c)
+{
+    (void)c;
+    return false;
+}
+
 void hf_consensus_announce_users(struct hf_consensus *c, uint64_t index)
 {
     (void)c;
