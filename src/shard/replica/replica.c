@@ -349,17 +349,21 @@ static void on_setting(void *data, struct hf_slice name, struct hf_slice value)
 static void on_user(void *data, struct hf_slice name, struct hf_slice text)
 {
     struct hf_replica *node = data;
+    uint32_t former = hf_payer_use(HF_PAYER_NODE); /* users are state, and their number is limited */
 
     if (!node->is_closing)
         hf_rights_set(node->rights, name, text);
+    hf_payer_use(former);
 }
 
 static void on_users(void *data, struct hf_slice list)
 {
     struct hf_replica *node = data;
+    uint32_t former = hf_payer_use(HF_PAYER_NODE);
 
     if (!node->is_closing)
         hf_rights_replace(node->rights, list);
+    hf_payer_use(former);
 }
 
 static void on_state_damaged(void *data, const char *why)
