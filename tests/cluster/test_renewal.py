@@ -88,6 +88,26 @@ def test_a_node_keeps_its_working_certificate():
         wait_warning("")
 
 
+def test_restoring_the_files_cures_a_restart_with_another_ca():
+    c, path = certified_cluster()
+    foreign = make_certificates(c, "1=127.0.0.1", name="foreign")
+    home, good, everything = f"{path}/node-1", f"{path}/good", ("node.crt", "node.key", "ca.crt")
+    shutil.copytree(home, good)
+    with c:
+        node, reason = c.nodes[0], "if the CA has changed, restore the files"
+        wait_for("the copy of the certificate", lambda: os.path.exists(f"{node.dir}/certificate.pem"))
+        put(f"{foreign}/node-1", home, everything)
+        for _ in range(2):  # the second start still has the copy
+            assert node.stop() == 0
+            node.start()
+            wait_for("the reason", lambda: reason in node.http("/readyz")[1])
+            assert node.http("/readyz")[0] == 503 and reason in node.log_text()
+        put(good, home, everything)
+        node.proc.send_signal(signal.SIGHUP)
+        node.wait_ready()
+        assert not node.info()["raft_warning"]
+
+
 def test_status_shows_why_links_are_refused():
     c, path = certified_cluster()
     foreign = make_certificates(c, "1=127.0.0.1", name="foreign")

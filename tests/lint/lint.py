@@ -159,7 +159,7 @@ PUBLIC = {
     "proxy": "wire",
     "map": "breakage choice invariants ownership recovery slots space",
     "uv": "io uv_env",
-    "tls": "names pem probe",
+    "tls": "confirm names pem probe",
     "batch": "empty gaps portable",
 
     "peer": "announce clones refusals shards",

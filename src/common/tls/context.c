@@ -3,6 +3,7 @@
 #include "tls/internal.h"
 
 #include "base/mem.h"
+#include "tls/confirm.h"
 
 #include <openssl/err.h>
 #include <openssl/evp.h>
@@ -361,6 +362,16 @@ struct hf_tls_validity hf_tls_context_validity(const struct hf_tls_context *cx, 
 const char *hf_tls_context_warning(const struct hf_tls_context *cx)
 {
     return cx->warning;
+}
+
+void hf_tls_context_confirm(struct hf_tls_context *cx)
+{
+    atomic_store(&cx->is_confirmed, true);
+}
+
+bool hf_tls_context_is_confirmed(const struct hf_tls_context *cx)
+{
+    return cx != NULL && atomic_load(&cx->is_confirmed);
 }
 
 struct hf_slice hf_tls_context_digest(const struct hf_tls_context *cx)

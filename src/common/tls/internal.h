@@ -31,6 +31,7 @@ struct hf_tls_context {
     SSL_CTX *ssl;
     struct hf_tls_context *outgoing; /* for outgoing streams; NULL = this context */
     _Atomic uint32_t shares;
+    _Atomic bool is_confirmed;
     enum hf_tls_asking asking;
     struct hf_tls_validity validity[HF_TLS_N_DATED];
     struct hf_tls_reach reach;

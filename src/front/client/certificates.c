@@ -4,10 +4,12 @@
  * or with those that CONFIG SET proposes. The result of a trial is discarded if the settings changed meanwhile. */
 #include "client/certificates.h"
 
+#include "base/drill.h"
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/worker.h"
+#include "tls/confirm.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -20,6 +22,9 @@
 /* The copies of the working certificates, with their keys. The script of `holdfast setup --renew` reads the first. */
 #define KEPT        "%s/certificate.pem"
 #define KEPT_CLIENT "%s/client-certificate.pem"
+#define OTHER_CA                                                                                                       \
+    "the TLS files no longer accept this node's previous certificate, and no node has accepted the new one: if the "   \
+    "CA has changed, restore the files, or make all nodes trust both CAs"
 
 enum {
     CERT,
@@ -73,6 +78,8 @@ struct hf_certificates {
     char last_refusal[512]; /* why the files are not in use; "" = they are */
     char flaw[512];         /* why other nodes would refuse the certificate in use; "" = they would not */
     bool is_kept;           /* the data directory has its copy */
+    bool was_confirmed;     /* another node has accepted one of the earlier contexts */
+    bool has_other_ca;      /* the files of the start do not accept that copy */
     char expiry[80], warning[640];
     struct hf_counter *reloads, *refused;
     struct hf_stats *stats;
@@ -92,7 +99,7 @@ struct trial {
     struct hf_tls_context *in_use; /* for clients, when it began; NULL = none */
     struct hf_tls_context *in_use_for_nodes;
     struct hf_tls_subject subject;
-    bool is_kept;
+    bool is_kept, is_confirmed, is_in_doubt;
     char why[512], flaw[512]; /* as last_refusal and flaw of the owner */
 };
 
@@ -201,6 +208,17 @@ static bool make_contexts(struct trial *t)
     return !t->is_for_nodes || hf_tls_context_new(&s, &t->contexts[HF_CERTIFICATES_NODES], t->why, sizeof t->why) == 0;
 }
 
+/* Whether another node has accepted this one since its start. */
+static bool is_confirmed(const struct hf_certificates *s)
+{
+    return s->was_confirmed || hf_tls_context_is_confirmed(s->contexts[HF_CERTIFICATES_NODES]);
+}
+
+static bool is_in_doubt(const struct hf_certificates *s)
+{
+    return s->has_other_ca && !is_confirmed(s);
+}
+
 /* A trial of what would replace the contexts in use. */
 static struct trial *renewal_new(struct hf_certificates *s, const struct hf_slice *names, const struct hf_slice *values,
                                  uint32_t n)
@@ -210,6 +228,8 @@ static struct trial *renewal_new(struct hf_certificates *s, const struct hf_slic
     t->owner = s;
     t->era = s->era;
     t->is_kept = s->is_kept;
+    t->is_confirmed = is_confirmed(s);
+    t->is_in_doubt = is_in_doubt(s);
     t->now_s = s->env->wall_ms(s->env) / 1000;
     if (s->contexts[HF_CERTIFICATES_CLIENTS] != NULL)
         t->in_use = hf_tls_context_share(s->contexts[HF_CERTIFICATES_CLIENTS]);
@@ -250,7 +270,7 @@ static bool may_replace(struct trial *t)
         return true;
     if (!suits_nodes(t, next, t->why))
         return false;
-    if (is_accepted(t, in_use, next, reason))
+    if (!t->is_confirmed || is_accepted(t, in_use, next, reason)) /* it may have started with the wrong CA */
         return true;
     snprintf(t->why, sizeof t->why,
              "the new authorities do not include that of the current certificate, which other nodes may still use: "
@@ -300,6 +320,23 @@ static struct trial *load_kept(struct hf_certificates *s)
         return t;
     trial_free(t);
     return NULL;
+}
+
+/* Whether there is a copy, which no longer works. */
+static bool is_kept_unusable(struct hf_certificates *s)
+{
+    char *path = hf_asprintf(KEPT, s->config.dir);
+    struct hf_fs *fs = s->env->fs;
+    struct trial *kept = load_kept(s);
+    struct hf_file *f;
+    bool is_unusable = kept == NULL && fs->open(fs, path, HF_FS_READ, &f) == 0;
+
+    if (is_unusable)
+        fs->close(fs, f);
+    if (kept != NULL)
+        trial_free(kept);
+    hf_free(path);
+    return is_unusable;
 }
 
 bool hf_certificates_check(struct hf_env *env, const struct hf_certificates_config *config, char *why, size_t why_size)
@@ -365,6 +402,8 @@ const char *hf_certificates_warning(struct hf_certificates *s)
     const char *expiry = expiry_warning(s), *problem = *s->last_refusal ? s->last_refusal : s->flaw;
     char text[sizeof s->warning];
 
+    if (!*problem && is_in_doubt(s))
+        problem = OTHER_CA;
     snprintf(text, sizeof text, "%s%s%s%s", expiry, *expiry && *problem ? "; " : "",
              *s->last_refusal ? "the TLS certificate was not renewed: " : "", problem);
     if (strcmp(text, s->warning) != 0) /* INFO may be reading it on the state thread */
@@ -391,6 +430,8 @@ static bool is_old(const struct trial *t)
 /* New connections use the contexts of this trial from now on. */
 static void install(struct hf_certificates *s, struct trial *t)
 {
+    s->was_confirmed = is_confirmed(s);
+    s->has_other_ca = false;
     for (int i = 0; i < HF_CERTIFICATES_USES; i++) {
         hf_tls_context_drop(s->contexts[i]);
         s->contexts[i] = t->contexts[i];
@@ -417,7 +458,7 @@ static void run_look(struct hf_job *job)
     int64_t now_s = t->now_s;
     bool is_new;
 
-    if (t->in_use_for_nodes != NULL && suits_nodes(t, t->in_use_for_nodes, t->flaw) && !t->is_kept)
+    if (t->in_use_for_nodes != NULL && suits_nodes(t, t->in_use_for_nodes, t->flaw) && !t->is_kept && !t->is_in_doubt)
         t->is_kept = keep(t, false) && (!*t->texts[CLIENT_CERT] || keep(t, true));
     t->now_s = 0;
     is_new = make_contexts(t) && !is_old(t);
@@ -438,7 +479,7 @@ static void note_state(struct hf_certificates *s, const struct trial *t)
 {
     if (*t->flaw && strcmp(t->flaw, s->flaw) != 0)
         HF_LOG_WARN("tls", "the certificate in use does not suit this node", "reason=\"%s\"", t->flaw);
-    if (t->in_use_for_nodes != NULL && !*t->flaw && !t->is_kept)
+    if (t->in_use_for_nodes != NULL && !*t->flaw && !t->is_kept && !t->is_in_doubt)
         HF_LOG_WARN("tls", "cannot keep a copy of the certificate", "dir=%s", s->config.dir);
     memcpy(s->flaw, t->flaw, sizeof s->flaw);
     s->is_kept = t->is_kept;
@@ -542,7 +583,12 @@ static int start_tls(struct hf_certificates *s, struct hf_stats *stats, char *wh
         trial_free(kept);
         rc = 0;
     } else if (rc == 0) {
+        bool has_other_ca = t->is_for_nodes && s->config.has_peers && !hf_drill_is_on() && is_kept_unusable(s);
+
         install(s, t);
+        s->has_other_ca = has_other_ca;
+        if (has_other_ca)
+            HF_LOG_WARN("tls", "other nodes may refuse this one", "reason=\"%s\"", OTHER_CA);
     } else {
         snprintf(why, why_size, "%s", t->why);
     }

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "peer/internal.h"
+#include "tls/confirm.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -288,6 +289,8 @@ static void judge(struct hf_link *link, const struct hf_hello *h)
         refuse(link, why);
         return;
     }
+    if (hf_link_is_encrypted(link))
+        hf_tls_context_confirm(p->encryption.context);
     if (!computes_alike(link, h, why, sizeof(why))) {
         refuse(link, why);
         return;
