@@ -207,13 +207,17 @@ def test_a_drill_with_a_password_tls_and_a_directory_of_topics():
                 # An address that leads to production costs it nothing, and a copy that is cut short is not started.
                 assert "has the data of another node" in shell.run(copy.replace(C, A))
                 assert "the copy is incomplete" in shell.run(copy.replace(" | ", " | head -c 10240 | "))
+                files = you.run(f"ssh -T {B} sudo sh <holdfast-setup/drill~1/west1.sh | tar -t -i")
+                assert "data/node-1/" in files and "certificate.pem" not in files, files
+                you.on(B, "test -e /var/lib/holdfast/certificate.pem")
             said = you.run(copy)
             assert "drill: the node has started" in said and "earlier drill" in said, said
             you.run("\n".join(variables))
             comment, command = you.run(f"{choose} 2>errors").splitlines()
             assert comment == "# west1, the drill's copy"
             assert all(line.startswith("holdfast: drill: ") for line in you.run("cat errors").splitlines())
-            assert "drill: recovered" in you.on(C, command)
+            said = you.on(C, command)
+            assert "drill: recovered" in said and "drill: /var/lib/holdfast" in said and "wipe" not in said, said
             wait_for("the copy", lambda: shell.run("holdfast cli PING") == "PONG")
             assert you.run("holdfast cli GET greeting\nholdfast cli SET greeting drill") == "hello\nOK"
             assert "DRILL" in shell.run("holdfast status")

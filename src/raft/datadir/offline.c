@@ -30,6 +30,7 @@
 #include "datadir/offline_internal.h"
 
 #include "base/crashpoint.h"
+#include "base/drill.h"
 #include "base/mem.h"
 #include "base/util.h"
 #include "datadir/ancestors.h"
@@ -428,7 +429,7 @@ static uint64_t greatest_id(const struct hf_offline_found *f)
 
 /* Describes the consequences of the recovery for the operator. */
 static void describe(const struct hf_offline_found *f, const struct hf_member *self, uint64_t discarded_index,
-                     char *why, size_t why_size)
+                     bool is_drill, char *why, size_t why_size)
 {
     struct hf_member members[HF_MEMBERS_MAX];
     const char *roles[HF_MEMBERS_MAX];
@@ -453,10 +454,12 @@ static void describe(const struct hf_offline_found *f, const struct hf_member *s
         hf_buf_printf(&text, "%s%s (%s, %s)", n_others++ == 0 ? " Removed members: " : ", ",
                       hf_member_name(&members[i], name), members[i].address, roles[i]);
     }
-    hf_buf_printf(&text,
-                  "%s A member that returns is refused until it has been wiped: holdfast repair --dir ITS-DIR "
-                  "--from-peers --join %s",
-                  n_others == 0 ? "" : ".", self->address);
+    hf_buf_printf(&text, "%s", n_others == 0 ? "" : ".");
+    if (!is_drill) /* whose members and addresses are those of production */
+        hf_buf_printf(&text,
+                      " A member that returns is refused until it has been wiped: holdfast repair --dir ITS-DIR "
+                      "--from-peers --join %s",
+                      self->address);
     snprintf(why, why_size, "%.*s", (int)text.len, (const char *)text.data);
     hf_buf_free(&text);
 }
@@ -597,7 +600,7 @@ int hf_offline_recover(struct hf_env *env, const struct hf_offline_loop *loop, c
     if (rc == 0 && !dry_run)
         rc = recover(env, loop, &f, &self, seed, advance, why, why_size);
     if (rc == 0)
-        describe(&f, &self, advance ? advance->discarded_index : 0, why, why_size);
+        describe(&f, &self, advance ? advance->discarded_index : 0, hf_drill_is_copy(env->fs, dir), why, why_size);
     hf_offline_found_free(&f);
     hf_offline_unlock(env->fs, lock);
     return rc;

@@ -198,7 +198,9 @@ static void print_result(const struct recovery *r, uint64_t node_id)
     struct hf_buf out = {0};
 
     hf_buf_printf(&out, "%srecovered: node %" PRIu64 " is the only voter now.%s\n\n", hf_tool_drill_prefix(), node_id,
-                  r->plan ? "" : " Start it as before; wipe the others with\nholdfast repair before they join it.");
+                  r->plan || *hf_tool_drill_prefix()
+                      ? ""
+                      : " Start it as before; wipe the others with\nholdfast repair before they join it.");
     if (r->discard.index != 0) {
         char *path = hf_discard_path(&r->discard);
 
@@ -251,7 +253,7 @@ static int print_loss(struct recovery *r, const struct hf_offline_summary *s, ch
     struct hf_discard *d = &r->discard;
     uint64_t fatal_index = hf_stopped_fatal_index(&d->node);
 
-    fprintf(stderr, "%s contains:\n", r->dir);
+    fprintf(stderr, "%s%s contains:\n", hf_tool_drill_prefix(), r->dir);
     hf_tool_print_summary(s, stderr);
     if (fatal_index != 0 && (d->index == 0 || d->index > fatal_index))
         fprintf(stderr,
@@ -310,9 +312,10 @@ static int recover(struct recovery *r, const char *topics_dir)
     if (rc == 0) {
         snprintf(word, sizeof word, "%.*s", CLUSTER_DIGITS, s.cluster_id);
         snprintf(question, sizeof question,
-                 "Type the first %d digits of the cluster's id (%s) to confirm:", CLUSTER_DIGITS, word);
+                 "%sType the first %d digits of the cluster's id (%s) to confirm:", hf_tool_drill_prefix(),
+                 CLUSTER_DIGITS, word);
         if (r->dry_run)
-            fprintf(stderr, "Nothing was changed (--dry-run).\n");
+            fprintf(stderr, "%sNothing was changed (--dry-run).\n", hf_tool_drill_prefix());
         else if (!r->is_sure && !hf_tool_confirm(question, word))
             is_refused = true;
         else

@@ -70,7 +70,7 @@ static int cancel(const char *machine_dir, bool dry_run)
         char *dir = node_dir(machine_dir, i), *path = hf_asprintf("%s/" HF_CHOICE_REJOIN_NAME, dir);
 
         if ((dry_run ? access(path, F_OK) : unlink(path)) == 0)
-            printf("%s %s start with its own data again.\n", dir, dry_run ? "would" : "will");
+            printf("%s%s %s start with its own data again.\n", hf_tool_drill_prefix(), dir, dry_run ? "would" : "will");
         else if (errno != ENOENT)
             code = hf_tool_fail(HF_TOOL_FAILED, "cannot delete %s: %s", path, hf_strerror(hf_err_from_errno(errno)));
         hf_free(path);
@@ -114,7 +114,7 @@ int hf_recover_plan(const char *machine_dir, const char *plan, bool dry_run,
         code = check(world.env, &nodes[i]) ? HF_TOOL_OK : HF_TOOL_FAILED;
     for (const struct node *node = nodes; node < nodes + n; node++) {
         if (code == HF_TOOL_OK && node->is_done)
-            printf("%s needs no further change.\n", node->dir);
+            printf("%s%s needs no further change.\n", hf_tool_drill_prefix(), node->dir);
         else if (code == HF_TOOL_OK)
             code = node->is_chosen ? recover(data, node->dir, node->choice.n_shards)
                                    : await_successor(world.env->fs, node, dry_run);

@@ -238,6 +238,8 @@ static int confirm_and_restore(struct recovery *r, const char *time)
     char question[100], word[CLUSTER_DIGITS + 1];
     int code;
 
+    if (*hf_tool_drill_prefix())
+        fprintf(stderr, "drill: the following applies only to the copies. Leave production running.\n");
     fprintf(stderr,
             "WARNING: shard %" PRIu32 " loses %s%s.\n"
             "A shard that is only cut off looks the same, and would keep serving its own clients.\n"
