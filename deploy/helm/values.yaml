@@ -41,8 +41,8 @@ resources:
   limits: {memory: 4Gi}
 
 tls:
-  existingSecret: "" # with the keys tls.crt, tls.key and ca.crt; empty = no TLS
-  caSecret: "" # another secret whose key ca.crt has the trusted CAs instead; required with cert-manager
+  existingSecret: "" # with the keys tls.crt and tls.key; empty = no TLS
+  caSecret: "" # another secret, whose key ca.crt has the trusted CAs; empty = the name above with the suffix -trust
   clients: true # whether all ports for clients, and the HTTP port, use TLS
   clientCertificates: "no" # the setting tls-auth-clients: "yes", "optional" or "no"
   replication: "yes" # the setting tls-replication: "yes", "optional" or "no"
@@ -61,7 +61,7 @@ zones:
   whenUnsatisfiable: DoNotSchedule
 
 monitoring:
-  podMonitor: false # for the Prometheus Operator, with a user whose password is in the secret NAME-metrics
+  podMonitor: false # for the Prometheus Operator; requires the key metrics-password in existingSecret
   rules: false # the alerts, which cover all clusters, so enable them in one release
   dashboard: false # a ConfigMap for the sidecar of Grafana
   labels: {} # of these three, so that your Prometheus selects them

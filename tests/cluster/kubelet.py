@@ -156,7 +156,13 @@ class Pod(threading.Thread):
                 "phase": phase, "podIP": self.address, "podIPs": [{"ip": self.address}],
                 "conditions": [{"type": "Ready", "status": str(is_ready), "lastTransitionTime": now}]}})
 
+    def initialize(self):
+        return all(self.launch(container).wait() == 0 for container in self.spec.get("initContainers", []))
+
     def run_job(self):
+        if not self.initialize():
+            self.report("Failed")
+            return
         running = [self.launch(container) for container in self.spec["containers"]]
         self.report("Running")
         while any(p.poll() is None for p in running):
@@ -166,7 +172,7 @@ class Pod(threading.Thread):
 
     def run_node(self):
         """A container that ends is not restarted, so that a test notices it."""
-        if all(self.launch(container).wait() == 0 for container in self.spec.get("initContainers", [])):
+        if self.initialize():
             self.launch(self.spec["containers"][0])
         while not self.is_deleted.wait(0.3):
             self.report("Running", self.is_ready())

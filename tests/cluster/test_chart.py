@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """What Helm renders from deploy/helm, without a cluster. test_helm.py installs it.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_chart.py [part of a test's name ...]"""
-import base64
 import json
 import pathlib
 import re
@@ -75,6 +74,7 @@ def test_invalid_values_are_refused():
             ({"storage": {"size": "10"}}, "size"),
             ({"tls": {"replication": "maybe"}}, "replication"),
             ({"tls": {"caSecret": "ca"}}, "requires tls.existingSecret"),
+            ({"tls": {"existingSecret": "tls", "caSecret": "tls"}}, "must differ from tls.existingSecret"),
             ({"runAs": {"user": 0}}, "user"),
             ({"runAs": {"group": "wheel"}}, "group"),
             ({"settings": {"a b": 1}}, "a b"),
@@ -136,18 +136,20 @@ def test_monitoring_has_the_alerts_and_the_dashboard():
     assert added["job"] == "holdfast" and added["cluster"].endswith("/holdfast"), added
 
 
-def test_prometheus_gets_a_password_that_only_a_secret_has():
+def test_prometheus_gets_the_password_of_the_existing_secret():
     assert ("Secret", "holdfast-metrics") not in objects(template({}))
-    p = template({"monitoring": {"podMonitor": True}})
-    made = objects(p)
-    data = made["Secret", "holdfast-metrics"]["data"]
-    password = base64.b64decode(data["password"]).decode()
-    assert len(password) == 32 and password not in p.stdout and p.stdout.count(data["password"]) == 1
-    references = {key: {"name": "holdfast-metrics", "key": key} for key in data}
+    made, again = (objects(template({"monitoring": {"podMonitor": True}})) for _ in range(2))
+    assert made == again and list(made["Secret", "holdfast-metrics"]["data"]) == ["username"]
+    references = {"username": {"name": "holdfast-metrics", "key": "username"},
+                  "password": {"name": "holdfast", "key": "metrics-password"}}
     assert made["PodMonitor", "holdfast"]["spec"]["podMetricsEndpoints"][0]["basicAuth"] == references
-    job, = made["Job", "holdfast-rollout"]["spec"]["template"]["spec"]["containers"]
-    assert [it["valueFrom"]["secretKeyRef"] for it in job["env"] if it["name"].startswith("METRICS_")] == [
-        references["username"], references["password"]]
+    jobs = {pod["containers"][0]["name"]: pod["containers"][0] for pod in pods(made)}
+    for job in jobs["rollout"], jobs["apply"]:
+        assert [it["valueFrom"]["secretKeyRef"] for it in job["env"] if it["name"].startswith("METRICS_")] == [
+            references["username"], references["password"]]
+    p = run("env", "HOLDFAST_STATEFULSET=s", "NAMESPACE=n", "METRICS_USER=u", "METRICS_PASSWORD=", "bash",
+            DEPLOY / "helm/files/hook", "true")
+    assert p.returncode != 0 and "metrics-password of the secret is empty" in p.stderr, p
 
 
 def test_a_pod_does_not_start_with_an_empty_password():
@@ -168,6 +170,7 @@ def test_an_ordinary_job_applies_the_cluster_settings():
     made, (name,) = ordinary(values), jobs(values)
     pod = made["Job", name]["spec"]["template"]["spec"]
     assert pod["containers"][0]["args"] == ["archive", "s3://a/b", "auto-compact", "no", "maxmemory", "5000000000"]
+    assert pod["initContainers"][0]["command"][:2] == ["holdfastd", "--check"]
     assert ("ConfigMap", pod["volumes"][0]["configMap"]["name"]) in made
     assert all((kind, pod["serviceAccountName"]) in made for kind in ("ServiceAccount", "Role", "RoleBinding"))
     assert jobs({**values, "settings": {"maxclients": 5}}) not in ([], [name]) and not jobs({})
@@ -188,13 +191,15 @@ def test_no_port_listens_only_on_ipv4():
     assert "0.0.0.0" not in p.stdout
 
 
-def test_the_cas_can_have_their_own_secret():
-    made = objects(template({"tls": {"existingSecret": "tls", "caSecret": "ca"}, "monitoring": {"podMonitor": True}}))
-    for pod in pods(made):
-        sources, = (volume["projected"]["sources"] for volume in pod["volumes"] if volume["name"] == "tls")
-        assert {item["path"]: it["secret"]["name"] for it in sources for item in it["secret"]["items"]} == {
-            "tls.crt": "tls", "tls.key": "tls", "ca.crt": "ca"}
-    assert made["PodMonitor", "holdfast"]["spec"]["podMetricsEndpoints"][0]["tlsConfig"]["ca"]["secret"]["name"] == "ca"
+def test_the_cas_never_come_from_the_secret_of_the_certificate():
+    for tls, name in ({}, "tls-trust"), ({"caSecret": "ca"}, "ca"):
+        made = objects(template({"tls": {"existingSecret": "tls", **tls}, "monitoring": {"podMonitor": True}}))
+        for pod in pods(made):
+            sources, = (volume["projected"]["sources"] for volume in pod["volumes"] if volume["name"] == "tls")
+            assert {item["path"]: it["secret"]["name"] for it in sources for item in it["secret"]["items"]} == {
+                "tls.crt": "tls", "tls.key": "tls", "ca.crt": name}
+        endpoint, = made["PodMonitor", "holdfast"]["spec"]["podMetricsEndpoints"]
+        assert endpoint["tlsConfig"]["ca"]["secret"]["name"] == name
 
 
 def test_the_check_passes_only_certificates_that_nodes_accept():
@@ -213,7 +218,7 @@ def test_the_check_passes_only_certificates_that_nodes_accept():
     # A renewal keeps the CA. Python 3.13 verifies with -x509_strict.
     p = check_after(create, issue, "cp ca.crt old.crt", issue, "openssl verify -x509_strict -CAfile old.crt tls.crt")
     assert p.returncode == 0, p.stderr
-    intermediate = create.replace("Holdfast CA", "Issuer") + " -CA root.crt -CAkey root.key"
+    intermediate = create.replace("Holdfast CA", "Issuer").replace("-x509", "-x509 -CA root.crt -CAkey root.key")
     for commands, reason in (
             ((create, issue.replace(",clientAuth", "")), "certificate purpose"),
             ((create, issue, create.replace("Holdfast CA", "Other")), "issuer certificate"),

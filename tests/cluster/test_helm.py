@@ -48,7 +48,8 @@ class Namespace:
                     "KUBECONFIG": self.cluster.env["KUBECONFIG"]}
         self.kubectl("create", "namespace", name)
         self.kubectl("label", "namespace", name, "pod-security.kubernetes.io/enforce=restricted")
-        self.secret("holdfast", {"peer-secret": "of-all-nodes-and-nobody-else", "password": "secret"})
+        self.secret("holdfast", {"peer-secret": "of-all-nodes-and-nobody-else", "password": "secret",
+                                 "metrics-password": "for-prometheus"})
 
     def __enter__(self):
         self.cluster.stops.clear()
@@ -265,9 +266,11 @@ def scrape(ns):
                      f"{endpoint['scheme']}://{host}{endpoint['path']}")
 
 
-def make_certificate(ns):
+def make_certificate(ns, *, is_trusted=True):
     """With the commands of the manual, and a new CA."""
-    ns.run("bash", "-ec", "\n".join(commands_for_tls()).replace("=default", f"={ns.name}"))
+    create, issue = commands_for_tls()
+    create = create.replace("kubectl", f"kubectl -n {ns.name}" if is_trusted else ":")
+    ns.run("bash", "-ec", f"{create}\n{issue}".replace("=default", f"={ns.name}"))
     return {"existingSecret": "holdfast-tls"}
 
 
@@ -292,11 +295,9 @@ def test_tls_zones_monitoring_and_shards():
         assert ["\nholdfast_idle 1" in text for text in metrics] == [False] * 3 + [True] * 3
         assert all("\nholdfast_peer_links_plain 0" in text for text in metrics[:3])
         assert all("\nholdfast_metrics_restricted 0" in text for text in metrics[:3])
-        secret = ns.kubectl("get", "secret", f"{NAME}-metrics", "-o", "jsonpath={.data}")
 
         ns.apply({**values, "shards": {"replicas": 0}})  # idle pods can go
         ns.wait_for_pods(3)
-        assert ns.kubectl("get", "secret", f"{NAME}-metrics", "-o", "jsonpath={.data}") == secret
         ns.apply(values)
         ns.holdfast("rebalance", "--shards", "2", "--force")
         ns.apply({**values, "shards": {"replicas": 0}}, fails=True)
@@ -326,24 +327,45 @@ def test_a_change_of_the_ca_is_refused_until_the_pods_trust_both():
         return (ns.dir / "tls.crt").read_text() in shown
 
     def trust(text):
-        ns.kubectl("delete", "secret", "ca", "--ignore-not-found")
-        ns.secret("ca", {"ca.crt": text})
+        ns.kubectl("delete", "secret", "holdfast-tls-trust")
+        ns.secret("holdfast-tls-trust", {"ca.crt": text})
+
+    def restart():
+        former = ns.pods()[f"{NAME}-0"]
+        ns.kubectl("delete", "pod", former.name)
+        wait_for("its successor", lambda: ns.pods().get(former.name, former) is not former, every=0.2)
+        return ns.pods()[former.name]
+
+    def reload(pod):
+        pod.update_volumes()
+        os.kill(pod.processes[-1].pid, signal.SIGHUP)
 
     with Namespace("rotate") as ns:
         values = {"tls": make_certificate(ns)}
-        ns.kubectl("annotate", "secret", "holdfast-tls", "cert-manager.io/certificate-name=shop")
+        ns.kubectl("annotate", "secret", "holdfast-tls-trust", "cert-manager.io/certificate-name=shop")
         assert "name that in tls.caSecret" in ns.apply(values, fails=True)
-        values["tls"]["caSecret"] = "ca"
         old = (ns.dir / "ca.crt").read_text()
         trust(old)
         ns.apply(values)
 
+        # Both secrets change without Helm. A pod that restarts stays unready until they are restored.
+        files = {name: (ns.dir / name).read_text() for name in ("tls.crt", "tls.key")}
+        make_certificate(ns, is_trusted=False)
+        trust((ns.dir / "ca.crt").read_text())
+        pod = restart()
+        wait_for("failed handshakes", lambda: "its certificate is refused" in pod.log.read_text(), every=0.2)
+        assert "restore the files" in pod.log.read_text() and not pod.is_ready()
+        assert ns.holdfast("cli", "SET", "k", "u", pod=f"{NAME}-1") == "OK"
+        trust(old)
+        ns.kubectl("delete", "secret", "holdfast-tls")
+        ns.secret("holdfast-tls", files)
+        reload(pod)
+        wait_for("the cure", pod.is_ready, every=0.2)
+
         # As after a renewal of cert-manager's CA. A pod that restarts now uses the copy of its certificate.
-        make_certificate(ns)
-        new, first = (ns.dir / "ca.crt").read_text(), ns.pods()[f"{NAME}-0"]
-        ns.kubectl("delete", "pod", first.name)
-        wait_for("its successor", lambda: (pod := ns.pods().get(first.name, first)) is not first and pod.is_ready(),
-                 every=0.2)
+        make_certificate(ns, is_trusted=False)
+        new = (ns.dir / "ca.crt").read_text()
+        wait_for("a ready successor", restart().is_ready, every=0.2)
         assert ns.holdfast("cli", "SET", "k", "v") == "OK"
         ns.take_stops()
 
@@ -354,8 +376,7 @@ def test_a_change_of_the_ca_is_refused_until_the_pods_trust_both():
             ns.apply(values, fails=True)
             assert reason in ns.log_of("check") and not ns.take_stops()
         for pod in ns.pods().values():
-            pod.update_volumes()
-            os.kill(pod.processes[-1].pid, signal.SIGHUP)
+            reload(pod)
             wait_for("the new certificate", functools.partial(is_renewed, pod), every=0.2)
         trust(new)
         ns.apply(values)
@@ -364,12 +385,13 @@ def test_a_change_of_the_ca_is_refused_until_the_pods_trust_both():
 
 
 def test_without_hooks_as_another_user_and_on_ipv6():
-    def sync(values):
-        """As Argo CD does, Helm only renders."""
+    def sync(values, until="condition=Complete"):
+        """As Argo CD does, Helm only renders, and earlier jobs are pruned."""
+        ns.kubectl("delete", "jobs", "--all")
         text = ns.run("helm", "-n", ns.name, "template", "shop", CHART, "--no-hooks", "-f", "-", text=json.dumps(
             {"existingSecret": "holdfast", "runAs": {"user": 1000680000, "group": 1000680000}, **values}))
         ns.kubectl("apply", "-f", "-", text=text)
-        ns.run("kubectl", "-n", ns.name, "wait", "--for=condition=Complete", "jobs", "--all", "--timeout=5m")
+        ns.run("kubectl", "-n", ns.name, "wait", f"--for={until}", "jobs", "--all", "--timeout=5m")
 
     with Namespace("plain") as ns:
         sync({"clusterSettings": {"maxmemory": 5000000000}})
@@ -378,6 +400,9 @@ def test_without_hooks_as_another_user_and_on_ipv6():
         assert pathlib.Path(f"/proc/{pod.processes[-1].pid}/status").read_text().count("\t1000680000") >= 8
         for port in pod.spec["containers"][0]["ports"]:
             ns.run(*pod.command(pod.spec["containers"][0], ["bash", "-c", f": </dev/tcp/::1/{port['containerPort']}"]))
+
+        sync({"clusterSettings": {"maxmemory": 1}, "settings": {"maxclient": 5}}, until="jsonpath={.status.failed}")
+        assert "maxclient" in ns.log_of("apply") and not ns.take_stops()
 
         add_claim(ns, "backups")
         sync({"archive": {"existingClaim": "backups"}})  # which the running pods have not mounted

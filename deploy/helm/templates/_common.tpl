@@ -33,6 +33,12 @@ matchExpressions:
 {{- if and .Values.tls.existingSecret .Values.tls.clients }}yes{{ end -}}
 {{- end }}
 
+{{/* The secret with the trusted CAs. It is never that of the certificate, where cert-manager and similar tools replace
+the CA unattended: a pod that restarted afterwards would trust none of the others. */}}
+{{- define "holdfast.caSecret" -}}
+{{- with .Values.tls.existingSecret }}{{ $.Values.tls.caSecret | default (print . "-trust") }}{{ end -}}
+{{- end }}
+
 {{- define "holdfast.ports" -}}
 - {name: redis, {{ .field }}: 7379}
 - {name: redis-cluster, {{ .field }}: 7879}

@@ -105,7 +105,7 @@ containers:
       - name: METRICS_USER
         valueFrom: {secretKeyRef: {name: {{ $name }}-metrics, key: username}}
       - name: METRICS_PASSWORD
-        valueFrom: {secretKeyRef: {name: {{ $name }}-metrics, key: password}}
+        valueFrom: {secretKeyRef: {name: {{ quote $.Values.existingSecret }}, key: metrics-password}}
       {{- end }}
       {{- include "holdfast.toolEnv" $ | nindent 6 }}
     volumeMounts:
@@ -114,7 +114,10 @@ containers:
       {{- if $.Values.tls.existingSecret }}
       - {name: tls, mountPath: /tls, readOnly: true}
       {{- end }}
-  {{- if eq $step "check" }}
+{{- if eq $step "apply" }}
+initContainers: # no pod is replaced unless it succeeds
+{{- end }}
+  {{- if ne $step "rollout" }}
   - name: settings
     {{- include "holdfast.container" (list $ "") | nindent 4 }}
     {{- include "holdfast.smallResources" $ | nindent 4 }}

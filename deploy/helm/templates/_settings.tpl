@@ -67,16 +67,12 @@
 {{/* The files that the settings name. */}}
 {{- define "holdfast.volumes" -}}
 {{- with .Values.tls.existingSecret }}
-{{- if $.Values.tls.caSecret }}
 - name: tls
   projected:
     defaultMode: 288 # 0440
     sources:
       - secret: {name: {{ quote . }}, items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]}
-      - secret: {name: {{ quote $.Values.tls.caSecret }}, items: [{key: ca.crt, path: ca.crt}]}
-{{- else }}
-- {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 288}} # 0440
-{{- end }}
+      - secret: {name: {{ include "holdfast.caSecret" $ | quote }}, items: [{key: ca.crt, path: ca.crt}]}
 {{- end }}
 {{- with .Values.archive.encryptionSecret }}
 - {name: archive-key, secret: {secretName: {{ quote . }}, defaultMode: 288}}

@@ -1,7 +1,8 @@
-{{- /* Only CONFIG SET can enable the archive, so an ordinary job does it for tools that run no hooks. It replaces the
-pods first, because they may lack the credentials or the key, and a tool may run the hooks only after this job has ended.
+{{- /* Only commands can enable the archive or add a user, so an ordinary job sends them for tools that run no hooks. It
+first makes the checks and replaces the pods, because they may lack the credentials or the key, and a tool may run the
+hooks only after this job has ended.
 It can run beside the hook: the script `rollout` keeps no state, and the disruption budget limits both. */}}
-{{- if include "holdfast.clusterSettings" . | fromJson }}
+{{- if or (include "holdfast.clusterSettings" . | fromJson) .Values.monitoring.podMonitor }}
 {{- $name := print (include "holdfast.name" .) "-apply" }}
 {{- $pod := include "holdfast.jobPod" (list . $name "apply") }}
 {{ include "holdfast.jobAccess" (list . $name "") }}

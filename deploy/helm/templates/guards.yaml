@@ -8,10 +8,20 @@
 {{- if not .Values.existingSecret }}
 {{- fail "existingSecret is required: it names a secret with the keys peer-secret and password" }}
 {{- end }}
+{{- if and .Values.tls.caSecret (not .Values.tls.existingSecret) }}
+{{- fail "tls.caSecret requires tls.existingSecret" }}
+{{- end }}
+{{- $caSecret := include "holdfast.caSecret" . }}
+{{- if and $caSecret (eq $caSecret .Values.tls.existingSecret) }}
+{{- fail "tls.caSecret must differ from tls.existingSecret, so that a renewal cannot replace the trusted CAs" }}
+{{- end }}
+
+{{- /* These refusals need an API server. Without one, Kubernetes starts no job that lacks a secret or a key. */}}
 {{- range list
   (list .Values.existingSecret "peer-secret" "password")
+  (list (ternary .Values.existingSecret "" .Values.monitoring.podMonitor) "metrics-password")
   (list .Values.tls.existingSecret "tls.crt" "tls.key")
-  (list (.Values.tls.caSecret | default .Values.tls.existingSecret) "ca.crt")
+  (list $caSecret "ca.crt")
   (list .Values.archive.existingSecret "access-key" "secret-key")
   (list .Values.archive.encryptionSecret "archive.key") }}
 {{- $secretName := first . }}
@@ -28,15 +38,9 @@
 {{- end }}
 {{- end }}
 {{- end }}
-
-{{- if and .Values.tls.caSecret (not .Values.tls.existingSecret) }}
-{{- fail "tls.caSecret requires tls.existingSecret" }}
-{{- end }}
-{{- /* No job runs when cert-manager renews its CA, so this is the last moment at which the chart can refuse. */}}
-{{- if and .Values.tls.existingSecret (not .Values.tls.caSecret) }}
-{{- $secret := lookup "v1" "Secret" .Release.Namespace .Values.tls.existingSecret }}
-{{- if dig "metadata" "annotations" "cert-manager.io/certificate-name" "" $secret }}
-{{- fail (printf "cert-manager can replace the CA in the secret %s, after which a restarted pod cannot join the others; copy its key ca.crt to another secret, and name that in tls.caSecret" .Values.tls.existingSecret) }}
+{{- with $caSecret }}
+{{- if dig "metadata" "annotations" "cert-manager.io/certificate-name" "" (lookup "v1" "Secret" $.Release.Namespace .) }}
+{{- fail (printf "cert-manager can replace the CA in the secret %s; copy its key ca.crt to another secret, and name that in tls.caSecret" .) }}
 {{- end }}
 {{- end }}
 

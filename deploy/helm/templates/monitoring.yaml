@@ -1,14 +1,11 @@
 {{- $name := include "holdfast.name" . }}
 {{- if .Values.monitoring.podMonitor }}
-{{- $former := lookup "v1" "Secret" .Release.Namespace (print $name "-metrics") }}
 apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $name }}-metrics
-type: kubernetes.io/basic-auth
-data: # the rollout job creates this user, which can only read the metrics
+data: # the jobs create this user, which can only read the metrics; a PodMonitor takes its name only from a secret
   username: {{ b64enc "holdfast-metrics" }}
-  password: {{ dig "data" "password" "" $former | default (randAlphaNum 32 | b64enc) | quote }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
@@ -23,11 +20,11 @@ spec:
       path: /metrics
       basicAuth:
         username: {name: {{ $name }}-metrics, key: username}
-        password: {name: {{ $name }}-metrics, key: password}
+        password: {name: {{ quote .Values.existingSecret }}, key: metrics-password}
       {{- if include "holdfast.hasClientTls" . }}
       scheme: https
       tlsConfig:
-        ca: {secret: {name: {{ .Values.tls.caSecret | default .Values.tls.existingSecret | quote }}, key: ca.crt}}
+        ca: {secret: {name: {{ include "holdfast.caSecret" . | quote }}, key: ca.crt}}
         serverName: {{ $name }}.{{ .Release.Namespace }}.svc
       {{- end }}
       relabelings: # the alerts expect this job, a label for the cluster, and an instance that outlasts its address
