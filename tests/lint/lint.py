@@ -309,7 +309,7 @@ FILE_LINES_MAX = 1500
 LINE_CHARS_MAX = 120
 # By heading in the manual's index, which itself counts for the first part. What does not fit belongs in docs/details.
 GUIDE_WORDS_MAX = {"Guide: start": 4500, "Guide: write an application": 8500, "Guide: run a cluster": 12000}
-MANUAL_WORDS_MAX = 214000
+MANUAL_WORDS_MAX = 210000
 PAGE_LINES_MAX = {"docs/operate/performance.md": 150}
 CPPCHECK = "2.10"
 CLANG = "22"  # clang-format and clang-tidy
@@ -833,7 +833,7 @@ BAD_FILES = [
     ("length", "docs/README.md", "## Guide: start\n" + "word " * 4498, "'Guide: start' has 4501 words"),
     ("length", "docs/README.md", "## Guide: run a cluster\n| [x](README.md) |\n" + "word " * 12000, "has 12008 words"),
     ("length", "docs/README.md", "## Guide\n", "there is no part 'Guide: start'"),
-    ("length", "docs/details/bad.md", "word " * 214001, "the manual has 214001 words"),
+    ("length", "docs/details/bad.md", "word " * 210001, "the manual has 210001 words"),
     ("length", "docs/operate/performance.md", "\n" * 151, "151 lines"),
     ("scripts", "deploy/bad.py", "def f(:\n", "bad.py:1"),
     ("scripts", "deploy/bad", "#!/usr/bin/env bash\nif true\n", "deploy/bad:1"),
