@@ -80,8 +80,10 @@ def test_code_and_migrations_are_one_transaction():
 
         status, out, err = tool(*migrate, "--json")
         failure = json.loads(out)["failures"][0]
-        assert status == 1 and f"a-1: {code}, line 3: " in err, err
+        assert status == 1 and f"a-1: {code}, line 3: '<name>' expected near '=' (FUNCTION_ERROR)\n" in err, err
         assert (failure["migration"], failure["line"], failure["unknown"]) == (str(code), 3, False), failure
+        write(c, "app.lua", "return 1")
+        refuse(f"a-1: {code}: the program must return a table", *migrate)
         write(c, "app.lua", program(1))
         for text, cause in (("SELECT 1;\nINSERT INTO absent VALUES (1);", "a-2: 3, line 2: no such table"),
                             (REBUILD, "a-2: 3: the table counts was rebuilt without its trigger keep"),

@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "database/migration.h"
+#include "pipeline/call.h"
 #include "pipeline/pipeline.h"
 #include "tool/json.h"
 #include "tool/lost_triggers.h"
@@ -293,15 +294,22 @@ static bool send_parts(struct job *j, struct ending *e)
     return fail(j, FAILED, "another client keeps changing the triggers; run the command again");
 }
 
-/* An error of the code has "line N: " before its text. */
-static uint32_t line_in(struct hf_slice message)
+/* Removes "hf_deploy: " or "hf_deploy line N: " from an error of the code, because the report names the file and the
+ * line. Returns N, or 0. */
+static uint32_t take_line(struct hf_slice *message)
 {
-    char head[256];
-    const char *line;
+    static const char with_line[] = HF_CALL_DEPLOY " line ";
+    char head[64], *end = head + strlen(HF_CALL_DEPLOY);
+    uint32_t line = 0;
 
-    snprintf(head, sizeof head, "%.*s", (int)message.len, (const char *)message.ptr);
-    line = strstr(head, "line ");
-    return line ? (uint32_t)strtoul(line + strlen("line "), NULL, 10) : 0;
+    snprintf(head, sizeof head, "%.*s", (int)message->len, (const char *)message->ptr);
+    if (strncmp(head, with_line, strlen(with_line)) == 0)
+        line = (uint32_t)strtoul(head + strlen(with_line), &end, 10);
+    if (strncmp(head, HF_CALL_DEPLOY, strlen(HF_CALL_DEPLOY)) == 0 && strncmp(end, ": ", 2) == 0) {
+        message->ptr += end + 2 - head;
+        message->len -= (size_t)(end + 2 - head);
+    }
+    return line;
 }
 
 /* Returns true if the migration has only been recorded meanwhile. */
@@ -319,7 +327,7 @@ static bool take_failure(struct job *j, struct ending *e)
                     "it would leave rows that violate a foreign key; actions such as ON DELETE CASCADE run only if "
                     "the file begins with PRAGMA foreign_keys = ON and never turns it off (SQLITE_CONSTRAINT)");
     if (e->step != UINT32_MAX)
-        j->line = is_code(j->run, index_of(j, e->m)) ? line_in(e->failure.message)
+        j->line = is_code(j->run, index_of(j, e->m)) ? take_line(&e->failure.message)
                                                      : hf_load_u32(e->m->lines.data + 4 * (size_t)e->step);
     else if (j->n_parts > 1)
         j->current = NULL;
