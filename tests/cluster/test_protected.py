@@ -10,7 +10,7 @@ import subprocess
 import unittest.mock
 
 import certificates
-from harness import Cluster, Conn, Skip, free_ports, run_tests
+from harness import Cluster, Conn, Skip, free_ports, run_tests, tool
 from hrana_wire import Refused, Stream
 from kafka_clients import Login
 from kafka_clients import Refused as KafkaRefused
@@ -77,6 +77,13 @@ def test_every_port_refuses_another_machine_and_names_the_remedy():
         proxied.headers["X-Forwarded-For"] = FAR
         assert proxied.fetch("/dump")[0] == 403 and Stream(node).fetch("/dump")[0] == 200
         node.wait_log(REMEDY)
+
+
+def test_the_tool_reports_the_refusal():
+    with exposed() as c:
+        for words in ["status"], ["top"], ["sql", "SELECT 1"], ["member", "list"], ["topic", "list"]:
+            code, _, err = tool(*words, "--server", f"{FAR}:{c.nodes[0].cluster_port}")
+            assert code != 0 and "without a password can connect only to a loopback address" in err, (words, err)
 
 
 def test_a_password_or_the_setting_admits_another_machine():

@@ -83,9 +83,10 @@ bool hf_reach_start_thread(pthread_t *thread, void *(*run)(void *arg), void *arg
 /* Writes the header of an array ('*') or a string ('$') in RESP, and returns its length. */
 size_t hf_reach_put_length(char out[HF_REACH_LENGTH_BYTES], char kind, size_t n);
 
-/* Parts of errors. A node closes the connection after the first two. */
+/* Parts of errors. A node closes the connection after the first three. */
 #define HF_REACH_NEEDS_TLS   "requires TLS"
 #define HF_REACH_IS_FULL     "max number of clients reached"
+#define HF_REACH_IS_REMOTE   "loopback address" /* in each refusal of protected mode */
 #define HF_REACH_NO_PASSWORD "without any password configured"
 
 /* Whether another attempt can have a different result. This includes UNKNOWN. */

@@ -123,7 +123,8 @@ static redisReply *ask_info(struct hf_tool *tool, const char *command)
     if (!info)
         no_answer(tool);
     else if (hf_tool_is_error(info, NULL) &&
-             (strstr(info->str, HF_REACH_NEEDS_TLS) || strstr(info->str, HF_REACH_IS_FULL)))
+             (strstr(info->str, HF_REACH_NEEDS_TLS) || strstr(info->str, HF_REACH_IS_FULL) ||
+              strstr(info->str, HF_REACH_IS_REMOTE)))
         SET_WHY(tool, "%s: %s", tool->link_server, info->str);
     else if (c->takes_any_server || hf_info_check_release(info, tool->link_server, c->why, sizeof c->why))
         return info;

@@ -199,21 +199,22 @@ uint64_t hf_tool_probe_ms(const struct hf_tool *tool)
 bool hf_tool_is_alive(const struct hf_tool *tool, redisContext *link)
 {
     redisReply *reply;
-    bool needs_tls, is_full;
+    bool needs_tls, is_refused;
 
     redisSetTimeout(link, timeval_of(hf_tool_probe_ms(tool)));
     reply = redisCommand(link, "PING");
     if (!reply)
         return false;
     needs_tls = has_error(reply, HF_REACH_NEEDS_TLS);
-    is_full = has_error(reply, HF_REACH_IS_FULL); /* any other error is a sign of life */
-    if (is_full)
-        snprintf(link->errstr, sizeof link->errstr, "%s", reply->str);
+    /* Any other error is a sign of life. Only the first sentence of a refusal fits in errstr. */
+    is_refused = has_error(reply, HF_REACH_IS_FULL) || has_error(reply, HF_REACH_IS_REMOTE);
+    if (is_refused)
+        snprintf(link->errstr, sizeof link->errstr, "%.*s", (int)strcspn(reply->str, ".;"), reply->str);
     freeReplyObject(reply);
     if (needs_tls)
         snprintf(link->errstr, sizeof link->errstr, NEEDS_TLS);
     redisSetTimeout(link, timeval_of(tool->timeout_ms));
-    return !needs_tls && !is_full;
+    return !needs_tls && !is_refused;
 }
 
 void hf_tool_disconnect(struct hf_tool *tool)
