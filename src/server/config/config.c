@@ -46,6 +46,8 @@ static void describe_unknown(const char *arg, size_t len, char *err, size_t err_
         snprintf(name, sizeof name, "%.*s", (int)(len - 2), arg + 2);
     if (hf_redis_advice(name) != NULL)
         snprintf(err, err_size, "unknown option '--%s': %s", name, hf_redis_advice(name));
+    else if (*arg != '-')
+        snprintf(err, err_size, "unexpected argument '%s': a configuration file needs --config", shown);
     else
         snprintf(err, err_size, "unknown option '%s' (try --help-all)", shown);
 }

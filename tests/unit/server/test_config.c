@@ -168,6 +168,7 @@ START_TEST(test_a_wrong_line_of_the_file_is_named)
     write_file("id 1\nbogus 2\n");
     snprintf(place, sizeof place, "%s:2: unknown setting 'bogus'", path);
     ck_refused("--config", path, place);
+    ck_refused(path, NULL, "a configuration file needs --config");
     write_file("id 1\n\nid x\n");
     snprintf(place, sizeof place, "%s:3: id must be", path);
     ck_refused("--config", path, place);
