@@ -265,7 +265,7 @@ def test_it_refuses():
         d.refused("there is no cluster", "status")
         d.refused("there is no cluster", "kill", "1")
         d.refused("3 or 5", "up", "4")
-        d.refused("unknown command", "fly")
+        d.refused("unknown subcommand 'fly'", "fly")
         for base in (0, 55534, 65535, 70000):
             d.base, saved = base, d.base
             d.refused("is out of range", "up")

@@ -202,8 +202,25 @@ def test_misspelled_subcommand_gets_a_suggestion():
         code, out, err = tool(word)
         hint = f"; did you mean {meant}?" if meant else ""
         assert (code, out) == (2, "") and err.endswith(f"unknown subcommand '{word}'{hint} (try --help)\n"), (word, err)
-    code, _, err = tool("member", "lsit")
-    assert code == 2 and "list, add" in err, err
+
+
+def test_misspelled_subcommand_of_a_subcommand_gets_a_suggestion():
+    for line, meant in (("archive verfy", "verify"), ("backup verfy file", "verify"), ("database migarte a", "migrate"),
+                        ("dev wpie", "wipe"), ("group desc g", "describe"), ("member lsit", "list"),
+                        ("member accept", "accept-loss"), ("shard spilt --tag a --to b", "split"),
+                        ("tenant LIST", "list"), ("timer cancle t", "cancel"), ("upgrade finalise", "finalize"),
+                        ("topic craete t --partitions 2", "create")):
+        parent, word, *rest = line.split()
+        end = f" (try holdfast {parent} --help)\n"
+        code, out, err = tool(parent, word, *rest)
+        assert (code, out, err) == (2, "", f"holdfast: unknown subcommand '{word}'; did you mean '{meant}'?{end}"), err
+        code, _, err = tool(parent, "frobnicate", *rest)
+        assert code == 2 and f"'frobnicate'; {parent} takes " in err and meant in err and err.endswith(end), err
+    code, _, err = tool("timer")
+    assert code == 2 and "a subcommand is missing; timer takes list, get, cancel or resume (try" in err, err
+    for line in ("member list 1", "member accept-loss 1 2", "shard find", "backup file"):
+        code, _, err = tool(*line.split())
+        assert code == 2 and f"usage: holdfast {line.split()[0]} " in err, err
 
 
 def test_cli_runs_the_lines_of_its_input():

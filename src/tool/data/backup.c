@@ -397,6 +397,8 @@ int hf_tool_backup(struct hf_tool *tool, int argc, char **argv)
         return hf_backup_set_is_one(words[1])
                    ? hf_backup_set_verify(tool, words[1], &plan.save)
                    : run_verify(tool, words[1], plan.save.tmp, plan.save.is_quiet, plan.save.may_be_partial);
+    if (words[1] && strcmp(words[0], "verify") != 0)
+        return HF_OPTIONS_FAIL_SUBCOMMAND("backup", words[0], (const char *[]){"verify"});
     if (words[0] || !plan.save.path) {
         fprintf(stderr, "usage: holdfast backup --out FILE | holdfast backup verify FILE (see --help)\n");
         return HF_TOOL_USAGE;

@@ -343,8 +343,7 @@ static int run(struct call *c)
             return HF_TOOL_USAGE;
         return k->run(c);
     }
-    return hf_tool_fail(HF_TOOL_USAGE, "database takes list, create, alter, link, drop, migrate, code, notices or "
-                                       "dismiss (try holdfast database --help)");
+    return HF_OPTIONS_FAIL_SUBCOMMAND("database", c->operands[0], commands);
 }
 
 static bool take_size(const struct hf_option *option, char *text)

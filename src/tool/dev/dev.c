@@ -219,11 +219,6 @@ static bool take_number(const char *text, uint32_t *out)
 /* What can be said before the cluster is known. */
 static bool check_words(const struct hf_dev *d, struct call *c)
 {
-    for (c->command = UP; c->command < N_COMMANDS; c->command++)
-        if (strcmp(c->words[0], commands[c->command].name) == 0)
-            break;
-    if (c->command == N_COMMANDS)
-        return hf_dev_fail(d, "unknown command '%s'", c->words[0]);
     if (d->wants_json && c->command != UP && c->command != RESTORE && c->command != STATUS)
         return hf_dev_fail(d, "--json applies only to up, restore and status");
     if (c->wants_tls && c->command != UP)
@@ -394,6 +389,9 @@ int hf_tool_dev(struct hf_tool *tool, int argc, char **argv)
         print_help(call.wants_help ? stdout : stderr, dev.called);
         return call.wants_help ? HF_TOOL_OK : HF_TOOL_USAGE;
     }
+    for (call.command = UP; strcmp(call.words[0], commands[call.command].name) != 0;)
+        if (++call.command == N_COMMANDS)
+            return HF_OPTIONS_FAIL_SUBCOMMAND("dev", call.words[0], commands);
     if (!check_words(&dev, &call))
         return misuse(&dev);
     if (commands[call.command].takes_node)

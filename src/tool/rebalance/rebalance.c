@@ -213,6 +213,7 @@ int hf_tool_shard(struct hf_tool *tool, int argc, char **argv)
 {
     char without[LIST_BYTES] = "", machines[LIST_BYTES] = "";
     struct rebalance_options o = {.goal = {.without = without, .votes_to = "", .tenant_machines = machines}};
+    static const char *const commands[] = {"list", "find", "split", "unpin"};
     const char *words[2] = {0}, *tag = NULL, *command;
     const struct hf_option options[] = {{"--tag", .text = &tag},
                                         {"--to", .needs = "names of machines", .take = take_machines, .data = machines},
@@ -225,6 +226,9 @@ int hf_tool_shard(struct hf_tool *tool, int argc, char **argv)
     if (!hf_tool_default_server(tool))
         return HF_TOOL_USAGE;
     command = words[0] ? words[0] : "";
+    for (size_t i = 0; strcmp(command, commands[i]) != 0;)
+        if (++i == sizeof commands / sizeof commands[0])
+            return HF_OPTIONS_FAIL_SUBCOMMAND("shard", words[0], commands);
     if (strcmp(command, "split") == 0) {
         if (!tag || !*machines || words[1])
             return hf_tool_fail(HF_TOOL_USAGE, "usage: holdfast shard split --tag TAG --to MACHINES");
@@ -240,6 +244,5 @@ int hf_tool_shard(struct hf_tool *tool, int argc, char **argv)
         return run_find(tool, words[1]);
     if (strcmp(command, "unpin") == 0 && words[1])
         return hf_tool_run(tool, 3, (const char *[]){"HF.SHARD", "PIN", words[1]});
-    return hf_tool_fail(HF_TOOL_USAGE,
-                        "shard requires list, find NAME, split or unpin SHARD (try holdfast shard --help)");
+    return hf_tool_fail(HF_TOOL_USAGE, "usage: holdfast shard list | find NAME | unpin SHARD");
 }

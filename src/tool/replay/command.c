@@ -47,5 +47,6 @@ int hf_tool_archive(struct hf_tool *tool, int argc, char **argv)
         argv[at] = name;
         return subcommands[i].run(tool, argc - at, argv + at);
     }
-    return hf_options_unknown(argc, argv, at, print_help);
+    return argv[at][0] == '-' ? hf_options_unknown(argc, argv, at, print_help)
+                              : HF_OPTIONS_FAIL_SUBCOMMAND("archive", argv[at], subcommands);
 }

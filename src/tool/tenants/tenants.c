@@ -196,9 +196,7 @@ static int run(struct tenant_call *c, const char *const operands[3])
     for (size_t i = 0; operands[0] && i < sizeof commands / sizeof commands[0]; i++)
         if (strcmp(operands[0], commands[i].name) == 0)
             return run_command(c, &commands[i]);
-    return hf_tool_fail(
-        HF_TOOL_USAGE,
-        "tenant takes create, limit, list, export, import, restore or drop (try holdfast tenant --help)");
+    return HF_OPTIONS_FAIL_SUBCOMMAND("tenant", operands[0], commands);
 }
 
 static bool take_size(const struct hf_option *option, char *text)

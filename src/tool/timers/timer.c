@@ -336,7 +336,7 @@ static int run(struct call *c)
         }
         return hf_tool_default_server(c->tool) ? k->run(c) : HF_TOOL_USAGE;
     }
-    return hf_tool_fail(HF_TOOL_USAGE, "timer takes list, get, cancel or resume (try holdfast timer --help)");
+    return HF_OPTIONS_FAIL_SUBCOMMAND("timer", c->operands[0], commands);
 }
 
 int hf_tool_timer(struct hf_tool *tool, int argc, char **argv)

@@ -1,5 +1,4 @@
 /* holdfast.c: the entry point of the command-line tool, which finds and calls the subcommand. See tools.h. */
-#include "base/buf.h"
 #include "base/mem.h"
 #include "command/secret.h"
 #include "config/conceal.h"
@@ -12,7 +11,6 @@
 #include "tool/tenants.h"
 #include "tool/tools.h"
 
-#include <ctype.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -96,36 +94,6 @@ static void print_help(FILE *to)
             hf_tool_options_help);
 }
 
-/* Whether at most n edits turn the word into the name. An edit adds, removes or replaces a letter, or swaps two. */
-static bool is_near(const char *word, const char *name, int n)
-{
-    for (; *word && tolower((unsigned char)*word) == *name; word++)
-        name++;
-    if (n == 0 || !*word || !*name)
-        return strlen(word) + strlen(name) <= (size_t)n;
-    return is_near(word + 1, name, n - 1) || is_near(word, name + 1, n - 1) || is_near(word + 1, name + 1, n - 1) ||
-           (word[0] == name[1] && word[1] == name[0] && is_near(word + 2, name + 2, n - 1));
-}
-
-/* Suggests the subcommands that begin with the word, or else the nearest ones. A short word is near too many names, so
- * it is allowed one edit for every three letters, and at most two. */
-static int fail_unknown(const char *word)
-{
-    struct hf_buf names = {0};
-    size_t len = strlen(word);
-
-    for (int n = 0; n <= 2 && 3 * (size_t)n <= len && names.len == 0; n++)
-        for (size_t i = 0; i < N_SUBCOMMANDS; i++)
-            if (is_near(word, subcommands[i].name, n) || (len >= 3 && strncmp(word, subcommands[i].name, len) == 0))
-                hf_buf_printf(&names, "%s '%s'", names.len ? " or" : "; did you mean", subcommands[i].name);
-    if (names.len > 0)
-        hf_buf_put_u8(&names, '?');
-    hf_buf_put_u8(&names, 0);
-    hf_tool_error("unknown subcommand '%s'%s (try --help)", word, (const char *)names.data);
-    hf_buf_free(&names);
-    return HF_TOOL_USAGE;
-}
-
 /* A connection that got the number of a closed standard stream would receive what is printed there. */
 static void open_standard_streams(void)
 {
@@ -197,5 +165,5 @@ int main(int argc, char **argv)
             return code;
         }
     }
-    return fail_unknown(name);
+    return HF_OPTIONS_FAIL_SUBCOMMAND(NULL, name, subcommands);
 }

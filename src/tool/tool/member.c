@@ -268,8 +268,14 @@ int hf_tool_member(struct hf_tool *tool, int argc, char **argv)
         const char *name, *usage;
         int n_words;
     } commands[] = {
-        {"add", "NAME HOST:PORT", 3}, {"remove", "NODE", 2},     {"promote", "NODE", 2},
-        {"demote", "NODE", 2},        {"replace", "OLD NEW", 3}, {"spare", "NODE", 2},
+        {"list", "", 1},
+        {"add", " NAME HOST:PORT", 3},
+        {"remove", " NODE", 2},
+        {"promote", " NODE", 2},
+        {"demote", " NODE", 2},
+        {"spare", " NODE", 2},
+        {"replace", " OLD NEW", 3},
+        {"accept-loss", " [NODE | --all]", 2},
     };
     const char *words[4] = {0}, *command[5] = {"HF.MEMBER"};
     bool is_for_all = false;
@@ -290,15 +296,13 @@ int hf_tool_member(struct hf_tool *tool, int argc, char **argv)
         if (strcmp(words[0], commands[i].name) != 0)
             continue;
         if (n != commands[i].n_words) {
-            fprintf(stderr, "usage: holdfast member %s %s\n", commands[i].name, commands[i].usage);
+            fprintf(stderr, "usage: holdfast member %s%s\n", commands[i].name, commands[i].usage);
             return HF_TOOL_USAGE;
         }
         memcpy(&command[1], words, (size_t)n * sizeof words[0]);
         return run_change(tool, strcmp(words[0], "add") != 0 ? words[1] : NULL, n + 1, command);
     }
-    return hf_tool_fail(HF_TOOL_USAGE,
-                        "member requires list, add, remove, promote, demote, spare, replace or accept-loss%s%s%s",
-                        n > 0 ? ", not '" : "", n > 0 ? words[0] : "", n > 0 ? "'" : "");
+    return HF_OPTIONS_FAIL_SUBCOMMAND("member", words[0], commands);
 }
 
 int hf_tool_transfer(struct hf_tool *tool, int argc, char **argv)

@@ -4,6 +4,7 @@
 
 #include "base/address.h"
 #include "base/assert.h"
+#include "base/buf.h"
 #include "base/percent.h"
 #include "base/secret.h"
 #include "base/util.h"
@@ -11,6 +12,7 @@
 #include "tool/arguments.h"
 #include "tool/tenants.h"
 
+#include <ctype.h>
 #include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -290,6 +292,55 @@ bool hf_options_parse(struct hf_tool *tool, const struct hf_option *table, int a
         operands[n++] = argv[i];
     }
     return true;
+}
+
+/* ---- subcommands -------------------------------------------------------------------------------------------- */
+
+/* Whether at most n edits turn the word into the name. An edit adds, removes or replaces a letter, or swaps two. */
+static bool is_near(const char *word, const char *name, int n)
+{
+    for (; *word && tolower((unsigned char)*word) == *name; word++)
+        name++;
+    if (n == 0 || !*word || !*name)
+        return strlen(word) + strlen(name) <= (size_t)n;
+    return is_near(word + 1, name, n - 1) || is_near(word, name + 1, n - 1) || is_near(word + 1, name + 1, n - 1) ||
+           (word[0] == name[1] && word[1] == name[0] && is_near(word + 2, name + 2, n - 1));
+}
+
+static const char *name_at(const void *rows, size_t row_size, size_t i)
+{
+    return *(const char *const *)((const char *)rows + i * row_size);
+}
+
+/* Suggests the subcommands that begin with the word, or else the nearest ones. A short word is near too many names, so
+ * it is allowed one edit for every three letters, and at most two. */
+int hf_options_fail_subcommand(const char *parent, const char *word, const void *rows, size_t row_size, size_t n_rows)
+{
+    struct hf_buf hint = {0};
+    size_t len = word ? strlen(word) : 0;
+
+    for (int n = 0; word && n <= 2 && 3 * (size_t)n <= len && hint.len == 0; n++) {
+        for (size_t i = 0; i < n_rows; i++) {
+            const char *name = name_at(rows, row_size, i);
+
+            if (is_near(word, name, n) || (len >= 3 && strncmp(word, name, len) == 0))
+                hf_buf_printf(&hint, "%s '%s'", hint.len ? " or" : "; did you mean", name);
+        }
+    }
+    if (hint.len > 0) {
+        hf_buf_put_u8(&hint, '?');
+    } else if (parent) {
+        hf_buf_printf(&hint, "; %s takes", parent);
+        for (size_t i = 0; i < n_rows; i++)
+            hf_buf_printf(&hint, "%s %s", i == 0 ? "" : i + 1 < n_rows ? "," : " or", name_at(rows, row_size, i));
+    }
+    hf_buf_printf(&hint, parent ? " (try holdfast %s --help)" : " (try --help)", parent);
+    if (word)
+        hf_tool_error("unknown subcommand '%s'%.*s", word, (int)hint.len, (const char *)hint.data);
+    else
+        hf_tool_error("a subcommand is missing%.*s", (int)hint.len, (const char *)hint.data);
+    hf_buf_free(&hint);
+    return HF_TOOL_USAGE;
 }
 
 /* ---- defaults ----------------------------------------------------------------------------------------------- */

@@ -33,6 +33,13 @@ int hf_options_unknown(int argc, char **argv, int i, void (*help)(void));
 bool hf_options_parse(struct hf_tool *tool, const struct hf_option *table, int argc, char **argv, void (*help)(void),
                       const char **operands, int n_max, int *code);
 
+/* Reports that `word` is none of the subcommands in the array `rows`, and suggests similar ones. A row is a name, or a
+ * struct that begins with one. `parent` is the subcommand before `word`, or NULL; `word` is NULL if it is missing.
+ * Returns HF_TOOL_USAGE. */
+#define HF_OPTIONS_FAIL_SUBCOMMAND(parent, word, rows)                                                                 \
+    hf_options_fail_subcommand(parent, word, rows, sizeof *(rows), sizeof(rows) / sizeof *(rows))
+int hf_options_fail_subcommand(const char *parent, const char *word, const void *rows, size_t row_size, size_t n_rows);
+
 /* Applies redis://USER:PASSWORD@HOST:PORT as -u does. Splits the text in place; the tool keeps pointers into it. Prints
  * an error about `what` and returns false if it is invalid. */
 bool hf_options_take_url(struct hf_tool *tool, char *uri, const char *what);

@@ -395,7 +395,7 @@ int hf_tool_upgrade(struct hf_tool *tool, int argc, char **argv)
     if (!hf_options_parse(tool, options, argc, argv, print_help, &action, 1, &code))
         return code;
     if (!action || strcmp(action, "finalize") != 0)
-        return hf_tool_fail(HF_TOOL_USAGE, "usage: holdfast upgrade finalize [--yes] (try --help)");
+        return HF_OPTIONS_FAIL_SUBCOMMAND("upgrade", action, (const char *[]){"finalize"});
     if (!hf_tool_default_server(tool))
         return HF_TOOL_USAGE;
     tool->client.is_quiet = true; /* shard 0 normally waits for the reports of the others, which is no outage */

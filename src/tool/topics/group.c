@@ -395,7 +395,7 @@ static int run(struct call *c)
         fprintf(stderr, "usage: holdfast group %s %s\n", commands[i].name, commands[i].usage);
         return HF_TOOL_USAGE;
     }
-    return hf_tool_fail(HF_TOOL_USAGE, "group takes list, describe, lag, reset or delete (try holdfast group --help)");
+    return HF_OPTIONS_FAIL_SUBCOMMAND("group", c->operands[0], commands);
 }
 
 int hf_tool_group(struct hf_tool *tool, int argc, char **argv)

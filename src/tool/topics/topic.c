@@ -203,8 +203,7 @@ static int run(struct call *c)
         fprintf(stderr, "usage: holdfast topic %s%s\n", commands[i].name, commands[i].usage);
         return HF_TOOL_USAGE;
     }
-    return hf_tool_fail(HF_TOOL_USAGE, "topic takes list, describe, create, alter, trim or delete (try holdfast topic "
-                                       "--help)");
+    return HF_OPTIONS_FAIL_SUBCOMMAND("topic", c->operands[0], commands);
 }
 
 int hf_tool_topic(struct hf_tool *tool, int argc, char **argv)
