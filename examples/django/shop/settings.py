@@ -1,4 +1,5 @@
 """The database, the cache and the queue use the login and the nodes that `holdfast exec` provides."""
+import itertools
 import os
 from typing import Any
 from urllib.parse import quote
@@ -10,10 +11,12 @@ LOGIN = ":".join(quote(os.environ[name], safe="") for name in ("HOLDFAST_USER", 
 
 
 class AnyNode(redis.Connection):  # type: ignore[misc]
-    """Connects to the first node that is running. With a load balancer, the default class is sufficient."""
+    """Each connection tries the next node, because a frozen one accepts it too. With a load balancer, the default class
+    is sufficient."""
+    nodes = itertools.cycle(NODES)
 
     def _connect(self) -> Any:
-        for node in NODES:
+        for node in itertools.islice(self.nodes, len(NODES)):
             self.host, port = node.rsplit(":", 1)
             self.port = int(port)
             try:
@@ -32,7 +35,7 @@ CACHES = {"default": {
     "BACKEND": "django_redis.cache.RedisCache",
     "LOCATION": f"redis://{LOGIN}@{NODES[0]}",
     "OPTIONS": {"CONNECTION_POOL_KWARGS": {"connection_class": AnyNode},
-                "SOCKET_CONNECT_TIMEOUT": 2, "SOCKET_TIMEOUT": 10},
+                "SOCKET_CONNECT_TIMEOUT": 2, "SOCKET_TIMEOUT": 2},
 }}
 CELERY_BROKER_URL = [f"redis://{LOGIN}@{node}" for node in NODES]
 CELERY_BROKER_TRANSPORT_OPTIONS = {"socket_connect_timeout": 2, "socket_timeout": 10}
