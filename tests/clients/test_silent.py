@@ -23,8 +23,15 @@ from harness import CLEAN, HOLDFAST, PATIENCE, Remote, ReplyError, Skip, run_tes
 PROMISED_MS = 10_000
 FURTHER_SUCCESSES = 10  # a client must not merely succeed once
 PORTS = (7379, 7879, 8379, 9379, 10379, 17379)  # of node 1 of `holdfast dev`
+OUTGOING_PORTS = "61000-65000"  # above the default range, which the other processes use
+WIRE, WIRE_SETTINGS = "02:00:00:00:00:01", ("route_localnet", "accept_local")
+LOCAL_ROUTES_LAST = "rule add pref 100 lookup local", "rule del pref 0"
 PYTHON = "/usr/bin/python3"
 USE, DETAILS = "use/clients.md", "details/clients.md"
+# These show only how to connect, so they must refer to the configurations that are tested here.
+PAGES_WITH_ONE_ADDRESS = ("../README.md", "use/messages.md", "use/sql.md", "use/sql-drivers.md", "use/testing.md")
+CONNECTS = (r"\bRedis(\.Cluster|Cluster)?\(|from_url\(|Sentinel\(|create(Client|Cluster)\(|\bKafka\(|"
+            r"\b(Consumer|Producer)\(|bootstrap\.servers[\"=]|ConnectionMultiplexer|ClientOptions\.builder")
 
 # A client prints the time at which each successful request began, or at which each received message was sent.
 # Requests do not wait for each other, as in a server, because each one can restart a library's timer.
@@ -48,6 +55,17 @@ while True:
 JS_SET, PY_SET = JS_WRITER % "client.set('k', 'v')", PY_WRITER % ("client.set('k', 'v')", "")
 IOREDIS_SUBSCRIBER = "client.on('message', (_, sent) => console.log(sent)); await client.subscribe('ticks');"
 NODE_REDIS_SUBSCRIBER = "await client.subscribe('ticks', (sent) => console.log(sent));"
+# In cluster mode, a subscriber uses a random node. A message counts when it has reached each of several.
+SUBSCRIBERS = """const COUNT = 4, counts = {}, print = console.log;
+console.log = (sent) => (counts[sent] = (counts[sent] ?? 0) + 1) === COUNT && print(sent);
+for (let i = 0; i < COUNT; i++) { %s %s }"""
+DJANGO = f"""import os, sys
+sys.path.insert(0, "{TOP}/examples/django")
+os.environ.update(DJANGO_SETTINGS_MODULE="shop.settings")
+import django.core.management
+django.setup()
+django.core.management.call_command("migrate", verbosity=0)
+from shop import orders"""
 SQL_WRITER = JS_WRITER % "client.batch(['INSERT INTO writes VALUES (1)'], 'write')"
 RDKAFKA_PRODUCER = """
 import confluent_kafka, time
@@ -72,7 +90,8 @@ def now_ms():
 
 
 def blocks(page):
-    return re.findall(r"(?ms)^```(?:js|python|haproxy)\n(.*?)^```", (TOP / "docs" / page).read_text())
+    found = re.findall(r"(?ms)^```(\w+)\n(.*?)^```", (TOP / "docs" / page).read_text())
+    return [block for language, block in found if language != "console"]
 
 
 def printed(page, text):
@@ -99,13 +118,14 @@ def programs():
         "ioredis.cjs": ioredis + JS_SET,
         "ioredis_subscriber.cjs": ioredis + IOREDIS_SUBSCRIBER,
         "ioredis_cluster.cjs": io_cluster + JS_SET,
+        "ioredis_cluster_subscriber.cjs": SUBSCRIBERS % (io_cluster, IOREDIS_SUBSCRIBER),
         "node_redis.cjs": node_redis + JS_SET,
         "node_redis_subscriber.cjs": node_redis + NODE_REDIS_SUBSCRIBER,
         "node_redis_cluster.cjs": node_cluster + JS_SET,
         "redis_py.py": redis_py + PY_SET,
         "redis_py_subscriber.py": redis_py + py_subscriber,
         "redis_py_tenant.py": py_tenant + PY_SET,
-        "redis_py_cluster.py": "import contextlib\nfrom redis.cluster import *\n" + py_cluster + PY_WRITER % (
+        "redis_py_cluster.py": "import contextlib\n" + py_cluster + PY_WRITER % (
             "client.set('k', 'v')", f"with contextlib.suppress(Exception): exec({py_cluster!r})"),
         "haproxy_redis.cjs": balanced + JS_SET,
         "haproxy_subscriber.cjs": balanced + IOREDIS_SUBSCRIBER,
@@ -125,11 +145,18 @@ def programs():
         "tutorial_ship.py": printed("tutorial.md", "# shop/ship.py"),
         "tutorial_ship.mjs": printed("tutorial.md", "// shop/ship.mjs").replace("'shop'", "'shopjs'"),
         "example_ship.mjs": f"import '{TOP}/examples/orm/ship.js';",
+        "example_django.py": DJANGO + PY_WRITER % ("orders.place(str(began), 1), orders.totals()", ""),
         "example_common.cjs": f"const client = new (require('{TOP}/examples/common/cluster.js').Cluster)();" +
                               JS_WRITER % "client.untilDone((node) => node.set('k', 'v'))",
         "example_common.py": (TOP / "examples/common/cluster.py").read_text() + "client = Cluster()" +
                              PY_WRITER % ("client.call('SET', 'k', 'v')", ""),
     }
+
+
+def other_files():
+    return {"db.py": printed("tutorial.md", "# shop/db.py"),
+            "db.mjs": printed("tutorial.md", "// shop/db.mjs").replace("//shop:", "//shopjs:"),
+            "haproxy.cfg": printed(USE, "httpchk")}
 
 
 class Client:
@@ -138,8 +165,13 @@ class Client:
         path.write_text(f"(async () => {{\n{source}\n}})();" if path.suffix == ".cjs" else source)
         python = os.environ["KAFKA_PYTHON"] if self.name.startswith("newest") else PYTHON
         env = {**CLEAN, "PYTHONUNBUFFERED": "1", "NODE_PATH": f"{TOP}/examples/orm/node_modules"}
-        self.process = start(stack, [python if path.suffix == ".py" else "node", path], env=env, text=True,
-                             stdout=subprocess.PIPE, stderr=stack.enter_context(self.errors.open("a")))
+        words = [python if path.suffix == ".py" else "node", path]
+        if "django" in self.name:
+            words = [HOLDFAST, "exec", "--links", "", "--", *words]
+            env.update(HOLDFAST_SERVER=",".join(f"127.0.0.1:{PORTS[0] + i}" for i in range(3)),
+                       HOLDFAST_USER="acme", HOLDFAST_PASSWORD="secret", PYTHONDONTWRITEBYTECODE="1")
+        self.process = start(stack, words, env=env, text=True, stdout=subprocess.PIPE,
+                             stderr=stack.enter_context(self.errors.open("a")))
         threading.Thread(target=self.read, daemon=True).start()
 
     def read(self):
@@ -161,7 +193,12 @@ class Client:
         return bool(ends) and len(self.ends_since(ends[0])) >= FURTHER_SUCCESSES
 
     def describe(self):
-        return f"{self.name} (exit status {self.process.poll()}): {self.errors.read_text()[-1500:]}"
+        if self.process.poll() is None:
+            ran, waited = pathlib.Path(f"/proc/{self.process.pid}/schedstat").read_text().split()[:2]
+            state = f"ran {int(ran) / 1e9:.1f} s, waited {int(waited) / 1e9:.1f} s for a processor"
+        else:
+            state = f"exit status {self.process.returncode}"
+        return f"{self.name} ({state}): {self.errors.read_text()[-1500:]}"
 
 
 def start(stack, words, **options):
@@ -171,24 +208,39 @@ def start(stack, words, **options):
     return process
 
 
-def ip(*lines):
-    subprocess.run(["ip", "-batch", "-"], input="\n".join(lines), text=True, check=True)
+def ip(*lines, within=()):
+    subprocess.run([*within, "ip", "-batch", "-"], input="\n".join(lines), text=True, check=True)
 
 
-def prepare_network():
-    """Table 9 leads to a link that discards packets. Unlike a blackhole route, it gives the sender no error."""
-    # With an address of IPv6 on that link, getaddrinfo would refuse those of IPv4.
-    ip("link set lo up", "link add sink type veth peer name sink-end", "link set sink addrgenmode none",
-       "link set sink-end addrgenmode none", "link set sink up arp off",
-       "link set sink-end up", "route add 127.0.0.1 dev sink table 9", "rule add pref 100 lookup local",
-       "rule del pref 0")
-    pathlib.Path("/proc/sys/net/ipv4/conf/sink/route_localnet").write_text("1")
-
-
-def drop_packets(stack, number):
-    rules = [f"pref 9 {end} {port + number - 1} lookup 9" for port in PORTS for end in ("sport", "dport")]
+def add_machine(stack, number):
+    """A further network namespace for one node, whose address is also 127.0.0.1. Packets for the node's ports, and for
+    those of its outgoing connections, cross a link. Returns the words that run a program there."""
+    holder = start(stack, ["unshare", "--net", "sh", "-c", "echo; exec sleep infinity"], stdout=subprocess.PIPE)
+    holder.stdout.readline()
+    machine = ["nsenter", f"--net=/proc/{holder.pid}/ns/net"]
+    ports = [*(port + number - 1 for port in PORTS), OUTGOING_PORTS]
+    ip(f"link add wire address {WIRE} type veth peer name wire address {WIRE} netns {holder.pid}")
+    stack.callback(ip, "link del wire")
+    for within in (), machine:
+        # With an address of IPv6 on the link, getaddrinfo would refuse those of IPv4.
+        ip("link set lo up", "link set wire addrgenmode none", "link set wire up arp off",
+           "route add 127.0.0.1 dev wire src 127.0.0.1 table 9", within=within)
+        subprocess.run([*within, "tee", *(f"/proc/sys/net/ipv4/conf/wire/{name}" for name in WIRE_SETTINGS)],
+                       input=b"1", stdout=subprocess.DEVNULL, check=True)
+    subprocess.run([*machine, "tee", "/proc/sys/net/ipv4/ip_local_port_range"], text=True, check=True,
+                   input=OUTGOING_PORTS.replace("-", " "), stdout=subprocess.DEVNULL)
+    ip(*(f"rule add pref 8 dport {port} lookup local" for port in ports), "rule add pref 9 iif lo lookup 9",
+       *LOCAL_ROUTES_LAST, within=machine)
+    rules = [f"pref 9 iif lo dport {port} lookup 9" for port in ports]
     ip(*(f"rule add {rule}" for rule in rules))
     stack.callback(ip, *(f"rule del {rule}" for rule in rules))
+    return machine
+
+
+def drop_packets(stack, machine):
+    """Each end of the link discards the frames for another address, and the sender gets no error."""
+    ip("link set wire address 02:00:00:00:00:02", within=machine)
+    stack.callback(ip, f"link set wire address {WIRE}", within=machine)
 
 
 def is_dropped(number):
@@ -232,8 +284,8 @@ def survive(leader, silent, drops):
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-test-")))
 
-        def holdfast(*words):
-            return subprocess.run([HOLDFAST, *map(str, words)], cwd=folder, env=CLEAN, check=True, text=True,
+        def holdfast(*words, within=()):
+            return subprocess.run([*within, HOLDFAST, *map(str, words)], cwd=folder, env=CLEAN, check=True, text=True,
                                   stdout=subprocess.PIPE, timeout=4 * PATIENCE).stdout
 
         def lead():
@@ -242,18 +294,23 @@ def survive(leader, silent, drops):
 
         stack.callback(holdfast, "dev", "wipe")
         holdfast("dev", "up", "--base-port", PORTS[0])
+        holdfast("dev", "kill", silent)
+        machine = add_machine(stack, silent)
+        stack.callback(holdfast, "dev", "kill", silent)
+        holdfast("dev", "start", silent, within=machine)
+        holdfast("dev", "up")  # waits for all nodes
         lead()
         survivor = Remote(PORTS[0] + 1)
         for tenant in "acme", "shop", "shopjs":
             survivor.call("HF.TENANT", "CREATE", tenant, "secret")
         for topic in "orders", "written":
             survivor.call("HF.TOPIC", "CREATE", topic)
+        holdfast("topic", "--tenant", "acme", "create", "orders")
         for table in "writes(n)", "shipments(id INTEGER PRIMARY KEY, item)":
             survivor.call("SQL.EXEC", f"CREATE TABLE {table}")
         (folder / "node_modules").symlink_to(HERE / "node_modules")
-        (folder / "db.py").write_text(printed("tutorial.md", "# shop/db.py"))
-        (folder / "db.mjs").write_text(printed("tutorial.md", "// shop/db.mjs").replace("//shop:", "//shopjs:"))
-        (folder / "haproxy.cfg").write_text(printed(USE, "httpchk"))
+        for name, text in other_files().items():
+            (folder / name).write_text(text)
         start(stack, ["/usr/sbin/haproxy", "-q", "-db", "-f", folder / "haproxy.cfg"])
         clients = {}
         feed(stack, survivor, clients)
@@ -273,12 +330,14 @@ def survive(leader, silent, drops):
 
         stuck = wait_for_all(now_ms())
         assert not stuck, "before the fault:\n" + "\n".join(stuck)
-        # A node's outgoing connections have no fixed port, so it is frozen in both cases.
         if drops:
-            drop_packets(stack, silent)
-        holdfast("dev", "pause", silent)
+            drop_packets(stack, machine)
+        else:
+            holdfast("dev", "pause", silent)
         fault = now_ms()
         assert is_dropped(silent) == drops
+        if drops:  # the node itself still runs
+            assert holdfast("cli", "-p", PORTS[0] + silent - 1, "PING", within=machine) == "PONG\n"
         stuck = wait_for_all(fault)
         waits = {name: c.ends_since(fault)[0] - fault for name, c in clients.items() if c.ends_since(fault)}
         print("     " + ", ".join(f"{name} {ms / 1000:.1f} s" for name, ms in waits.items()))
@@ -288,10 +347,17 @@ def survive(leader, silent, drops):
 
 
 def test_each_printed_configuration_is_run():
-    sources = "".join(programs().values()) + printed(USE, "httpchk")
-    for page in USE, DETAILS:
+    sources = "".join([*programs().values(), *other_files().values()]).replace("shopjs", "shop")
+    for path in [TOP / "README.md", *(TOP / "docs").rglob("*.md")]:
+        page, text = os.path.relpath(path, TOP / "docs"), path.read_text()
+        if page in PAGES_WITH_ONE_ADDRESS:
+            assert re.search(r"\]\((docs/use/)?clients\.md", text), f"{page} does not refer to {USE}"
+            continue
         for block in blocks(page):
-            assert printed(page, block) in sources, block
+            if page in (USE, DETAILS) or re.search(CONNECTS, block):
+                assert printed(page, block) in sources, f"{page}: {block}"
+            text = text.replace(block, "")
+        assert not (found := re.search(CONNECTS, text)), f"{page}: no test runs {found[0]}"
 
 
 def test_frozen_leader_that_is_listed_first():
@@ -315,5 +381,5 @@ if __name__ == "__main__":
         user = [] if os.geteuid() == 0 else ["--map-root-user"]
         os.execvp("unshare", ["unshare", "--net", *user, sys.executable, *sys.argv, "--in-namespace"])
     assert not subprocess.check_output(["ip", "link", "show", "up"]), "the network namespace is not new"
-    prepare_network()
+    ip("link set lo up", *LOCAL_ROUTES_LAST)
     run_tests([value for name, value in list(globals().items()) if name.startswith("test_")])
