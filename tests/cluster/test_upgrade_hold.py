@@ -14,12 +14,12 @@ from archives import Directory, status
 from clusters import cap
 from harness import CLEAN, HOLDFAST, HOLDFASTD, PATIENCE, Cluster, at, need_crash_points, run_tests, tool, wait_for
 from releases import LAST_LEVEL, NEW_LEVEL, level, old_server, old_tool
-from replies import outcome, rows
+from replies import in_multi, outcome, rows
 from shards import Machines, Sharded
 from stored import cluster_here, unpacked
 from tenant_data import KEYS, OPTIONS, Tenant
 from tenant_sample import Sample
-from tenants import name_in, password_of
+from tenants import create, login, name_in, password_of
 from tool_runs import refuse, succeed
 
 FINALIZE = ("upgrade", "finalize", "--yes")
@@ -390,6 +390,39 @@ def test_a_large_deletion_is_refused_under_the_waiver_of_apply_memory():
             assert level(node) == LAST_LEVEL and node.info("stats")["apply_memory"] == "0"
             assert outcome(node, "DEL", *range(150000)).endswith("send it in smaller parts")
             assert node.call("DEL", "key:0", *range(20000)) == 1
+            assert "\n  apply-memory\n  apply-steps" in tool("upgrade", "check", *at(node))[1]
+            node.call("CONFIG", "SET", "apply-memory", "1gb", "apply-steps", 10 ** 9)
+            assert "apply-" not in tool("upgrade", "check", *at(node))[1]
+
+
+def test_check_asks_every_shard_and_counts_the_passwords():
+    def check():
+        code, out, errors = tool("upgrade", "check", "-a", "one", *at(first))
+        return code, out + errors
+
+    with old_cluster(shards=2) as c:
+        first, second = c.nodes
+        change_release(c, [first], HOLDFASTD)
+        code, out, errors = tool("upgrade", "check", *at(first))
+        assert code == 1 and not out and "node a-1: it runs an earlier release" in errors, errors
+        change_release(c, [second], HOLDFASTD)
+        assert succeed("upgrade", "check", *at(first)).startswith("Nothing was found")
+
+        name = name_in(c, 1)
+        create(first, name)
+        conn = login(first, name)
+        conn.call("HF.TOPIC", "CREATE", "t", "SET", "min.insync.replicas", 2)
+        for n in range(40):
+            conn.call("SQL.QUERY", f"SELECT 1 + 1 > ? AS c{n}", 1)
+        in_multi(conn, ("HF.PRODUCE", "t", "VALUE", "v"), ("INCR", "n"))
+        first.call("ACL", "SETUSER", "default", ">one")
+        first.call("CONFIG", "SET", "requirepass", "two", password="one")
+        code, said = check()
+        assert code == 1 and said.count("SELECT") == 32 and "c39" in said, said
+        for text in f"tenant {name}: topic t", f"tenant {name}: MULTI: hf.produce incr", "user default: 2 passwords":
+            assert text in said, (text, said)
+        succeed(*FINALIZE, "-a", "one", *at(first))
+        assert check() == (0, "No upgrade is held.\n")
 
 
 def test_a_new_cluster_needs_no_command():
@@ -397,7 +430,7 @@ def test_a_new_cluster_needs_no_command():
         assert levels(c) == [NEW_LEVEL] * 3
         assert "upgrade" not in succeed("status", *at(c.nodes[0]))
         assert "No upgrade is held" in succeed("upgrade", "finalize", *at(c.nodes[0]))
-        refuse("usage", "upgrade", code=2)
+        refuse("takes check or finalize", "upgrade", code=2)
 
 
 if __name__ == "__main__":

@@ -129,8 +129,8 @@ def test_the_rules_begin_when_the_upgrade_is_finalized():
         assert totals(conn) == (0, 1, 0)
         code, _, errors = tool("upgrade", "finalize", *at(node))
         assert code != 0 and level(node) == LAST_LEVEL and "raise the error" in errors and "\x1b" not in errors, errors
-        found = set(re.findall(r"warning: the (.*) may return an error, in line (\d+)", errors))
-        assert len(found) == 3 and found > {(f"script {listed}", "2"), ("library l of tenant acme", "2")}, errors
+        found = set(re.findall(r"  (.*), line (\d+): ", errors))
+        assert len(found) == 3 and found > {(f"script {listed}", "2"), ("tenant acme: library l", "2")}, errors
         finalize([node])
         aborts(in_multi(conn, RECORD, WRONG), 2, "incr", "ERR")
         assert isinstance(answer(conn, *script(INCR + DENY)), ReplyError)

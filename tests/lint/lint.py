@@ -106,7 +106,7 @@ LAYERS = {
     },
     "front": {
         "local": "mesh common placement script coord dump group sql stream topic transaction types command store resp "
-                 "acl tenant timer entry",
+                 "acl tenant timer entry datadir",
         "client": "acl audit command common dispatch local pipeline sql store tls uv mesh",
         "load": "command dispatch sql acl",
         "notify": "acl command local dispatch mesh store entry",

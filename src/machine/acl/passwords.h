@@ -79,6 +79,8 @@ struct hf_acl_user *hf_passwords_stored_user(struct hf_store *s, struct hf_slice
 bool hf_passwords_are_replicated(struct hf_store *s, struct hf_reply *out);
 /* For the entry that raises shard 0 to HF_LEVEL_ONE_PASSWORD: gives `default` every password that some node accepts. */
 void hf_passwords_replicate(struct hf_apply_ctx *cx);
+/* Returns the number of passwords that this would leave `default`. */
+uint32_t hf_passwords_count(struct hf_store *s, const struct hf_passwords *p);
 /* With passwords.replicated: reports whether an ACL file may make `default` this user, or else appends the reason. */
 bool hf_passwords_may_load(struct hf_store *s, const struct hf_acl_user *next, struct hf_buf *error);
 /* With passwords.replicated: stores a user of an ACL file and its revocations. Fails as hf_binding_put_user does. */

@@ -329,6 +329,17 @@ bool hf_passwords_register(struct hf_apply_ctx *cx, uint64_t id, const char *has
 }
 
 /* If the users leave no room for `default`, the settings remain its passwords, because it would otherwise be open. */
+uint32_t hf_passwords_count(struct hf_store *s, const struct hf_passwords *p)
+{
+    struct hf_acl_user *u = hf_passwords_stored_user(s, hf_slice_str("default"));
+    uint32_t n;
+
+    hf_passwords_add_to(p, u);
+    n = u->passwords.n;
+    hf_acl_user_free(u);
+    return n;
+}
+
 void hf_passwords_replicate(struct hf_apply_ctx *cx)
 {
     struct hf_slice name = hf_slice_str("default");

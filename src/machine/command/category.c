@@ -104,7 +104,7 @@ uint32_t command_categories(const struct hf_command *row)
     /* The pages that SQL.EXPORT returns contain deleted rows, and the other two cover the data of all users, so
      * +@read must not grant them. */
     if ((row->flags & HF_CMD_READ) && !(row->flags & HF_CMD_NOGATE) && strcmp(row->name, "sql.export") != 0 &&
-        strcmp(row->name, "hf.shard|sizes") != 0 && strcmp(row->name, "hf.upgrade|scripts") != 0)
+        strcmp(row->name, "hf.shard|sizes") != 0 && strcmp(row->name, "hf.upgrade|check") != 0)
         categories |= HF_CATEGORY_READ;
     if (row->flags & HF_CMD_ADMIN)
         categories |= HF_CATEGORY_ADMIN;

@@ -37,11 +37,13 @@
 #include "store/hold.h"
 #include "store/items.h"
 #include "store/long.h"
+#include "store/realms.h"
 #include "store/size.h"
 #include "store/steps.h"
 #include "types/decimal.h"
 
 #include "base/assert.h"
+#include "base/notices.h"
 #include "command/budget.h"
 #include "command/hidden.h"
 
@@ -137,9 +139,29 @@ static bool has_own_write(const struct hf_plan *plan, const struct hf_args *args
 {
     bool is_found = false;
 
-    if (plan->cluster_level >= HF_LEVEL_WHOLE)
-        hf_command_by_op(plan->op)->visit(args, &(struct hf_inside){.data = &is_found, .on_command = is_not_own_write});
+    hf_command_by_op(plan->op)->visit(args, &(struct hf_inside){.data = &is_found, .on_command = is_not_own_write});
     return is_found;
+}
+
+static bool add_name(void *names, const struct hf_command *row, const struct hf_args *args)
+{
+    (void)args;
+    hf_buf_printf(names, " %s", row->name);
+    return ((struct hf_buf *)names)->len >= HF_NOTICE_BYTES;
+}
+
+/* For a transaction that is not atomic. */
+static void notice_whole(const struct hf_plan *plan, const struct hf_args *args, bool has_fence)
+{
+    struct hf_buf names = {0};
+
+    if (plan->cluster_level != HF_LEVEL_WHOLE - 1 || !(has_fence || has_own_write(plan, args)))
+        return;
+    (void)hf_nested_find(hf_command_by_op(plan->op), args, add_name, &names);
+    hf_notice("An error will undo these transactions as a whole. Handle EXECABORT, or send independent commands "
+              "separately.",
+              plan->realm, "%s:%.*s", plan->op == HF_OP_TXN ? "HF.TXN" : "MULTI", (int)names.len, names.data);
+    hf_buf_free(&names);
 }
 
 static bool find_irreversible(void *name, const struct hf_command *row, const struct hf_args *args)
@@ -443,7 +465,7 @@ static int plan_exec(struct hf_plan *plan, const struct hf_args *args)
             return hf_plan_refuse(plan, ERR_EXEC);
         hf_plan_put_int64(plan, version);
     }
-    begin_plan(plan, &list, c, has_own_write(plan, args));
+    begin_plan(plan, &list, c, plan->cluster_level >= HF_LEVEL_WHOLE && has_own_write(plan, args));
     while (words_left(&c) > 0) {
         if (list.n == HF_TXN_COMMANDS_MAX || !take_command(&c, &words))
             return hf_plan_refuse(plan, ERR_EXEC);
@@ -451,6 +473,8 @@ static int plan_exec(struct hf_plan *plan, const struct hf_args *args)
             return -1;
     }
     end_plan(plan, &list);
+    if (!list.is_atomic)
+        notice_whole(plan, args, false);
     return list.is_atomic ? check_reversible(plan, args) : 0;
 }
 
@@ -732,7 +756,7 @@ static int plan_txn(struct hf_plan *plan, const struct hf_args *args)
 
     if (rc != 0)
         return rc;
-    b.is_whole = has_fence ? plan->cluster_level >= HF_LEVEL_WHOLE : has_own_write(plan, args);
+    b.is_whole = plan->cluster_level >= HF_LEVEL_WHOLE && (has_fence || has_own_write(plan, args));
     if (!take_word(&c, "THEN"))
         return refuse_txn(plan, &c, "THEN was expected");
     rc = plan_branch(plan, &c, &b);
@@ -744,6 +768,8 @@ static int plan_txn(struct hf_plan *plan, const struct hf_args *args)
         hf_buf_put_u32(&plan->payload, 0);
     if (rc == 0 && words_left(&c) > 0)
         return refuse_txn(plan, &c, "unexpected word after the last command");
+    if (rc == 0 && !b.is_any_atomic)
+        notice_whole(plan, args, has_fence);
     return rc == 0 && b.is_any_atomic ? check_reversible(plan, args) : rc;
 }
 
@@ -823,6 +849,10 @@ static bool apply_compare(struct hf_apply_ctx *cx, struct hf_reader *in)
             (void)is_met(sign, 0, in);
             return false;
         }
+        if (!by_value && (sign == '<' || sign == '>') && parse_number(value, &(struct hf_decimal){0}))
+            hf_notice("These conditions will compare two numbers by value, not as bytes. Where the bytes must decide, "
+                      "pad the numbers to one length.",
+                      hf_store_entered(cx->store), "HF.TXN: VALUE %c", sign);
         return is_met(sign, order_of(cx->store, &string, by_value, value), in);
     case COMPARE_EXISTS:
         return hf_store_peek(cx->store, key, &row);

@@ -13,6 +13,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/notices.h"
 #include "base/util.h"
 #include "command/args.h"
 #include "command/budget.h"
@@ -559,6 +560,10 @@ static bool run(struct world *w, const struct script_request *r, uint64_t seed, 
     if (is_guess(w) && call.steps > call.steps_max)
         w->read->needs_write = true;
     note_runaway(w, r, &call);
+    if (call.has_long_number)
+        hf_notice("These scripts pass fractions to commands, which will receive 19.99 instead of 19.989999999999998. "
+                  "Where that names a key or a member, use string.format('%.17g', n).",
+                  hf_store_entered(w->store), "%s %s", r->function != NULL ? "function" : "script", r->name);
     hf_monitored_end(&w->monitored, call.steps, call.exceeded);
     if (has_failed_for_slot(w)) { /* also if the script has caught the error */
         out->buf.len = start;

@@ -67,6 +67,7 @@ struct script_call {
     bool has_written;       /* set by `run`; error messages then mention the undo */
     uint64_t written_bytes; /* maintained by `run`: an estimate of the memory that the writes occupy */
     bool is_code_right;     /* out: the code compiled */
+    bool has_long_number;   /* out: a command has received more digits than it would at HF_LEVEL_REDIS_8 */
     bool has_returned;      /* out: the reply is the script's return value, which may be an error */
     uint64_t steps;         /* out; during the run, as of the last periodic poll */
     uint64_t loading_steps; /* out: not in `steps`: the work of loading the code, even if it was cached */

@@ -2,6 +2,7 @@
 #ifndef HF_SCRIPT_SCRIPT_H
 #define HF_SCRIPT_SCRIPT_H
 
+#include "base/notices.h"
 #include "command/command.h"
 #include "pipeline/call.h"
 
@@ -24,8 +25,8 @@ enum hf_call_outcome hf_script_interpret(struct hf_call *call);
 typedef bool (*hf_script_cb)(void *data, struct hf_slice sha, struct hf_slice source);
 void hf_script_visit_loaded(struct hf_store *store, hf_script_cb cb, void *data);
 
-/* The handler of HF.UPGRADE SCRIPTS. */
-void hf_script_read_returning(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out);
+/* Visits the scripts and libraries of the entered realm that may return an error. */
+void hf_script_visit_returning(struct hf_store *store, hf_notice_cb *cb, void *data);
 
 /* Copies a row of hf_store_script_visit to another store. The rows of functions differ between a realm and the root, so
  * they are derived from their library. Returns false if there is no room. */

@@ -4,6 +4,7 @@
 
 #include "acl/acl.h"
 #include "base/mem.h"
+#include "base/notices.h"
 #include "base/util.h"
 #include "command/args.h"
 #include "command/budget.h"
@@ -218,9 +219,14 @@ static bool may_use_slot(struct batch *b, const struct hf_command *row, const st
 /* NULL becomes an empty word, so a key that is computed from one would silently be the same for all rows. */
 static bool has_empty_key(const struct batch *b, const struct hf_command *row, const struct hf_args *words)
 {
-    for (uint32_t at = 0; b->plan.level_max >= HF_LEVEL_NUMBERS && hf_command_next_key(row, words, &at);)
-        if (words->at[at].len == 0)
+    for (uint32_t at = 0; hf_command_next_key(row, words, &at);) {
+        if (words->at[at].len != 0)
+            continue;
+        if (b->plan.level_max >= HF_LEVEL_NUMBERS)
             return true;
+        hf_notice("A row of hf_commands will fail if its key is NULL or empty. Add a condition or ifnull.",
+                  b->plan.realm, "command %s", row->name);
+    }
     return false;
 }
 

@@ -6,7 +6,10 @@
 #include "base/mem.h"
 #include "batch/gaps.h"
 #include "command/stored_map.h"
+#include "store/realms.h"
+#include "topic/lookup.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 /* Names of topics, in byte order. */
@@ -332,4 +335,23 @@ TOPIC_READ(topic_read_describe)
 TOPIC_READ(topic_read_partitions)
 {
     with_topic(cx->store, args->at[2], out, list_partitions);
+}
+
+void hf_topic_visit_unwritable(struct hf_store *s, hf_notice_cb *cb, void *data)
+{
+    struct hf_notice notice = {.advice = "These topics will refuse records, because their min.insync.replicas exceeds "
+                                         "a majority of the voters. Lower it.",
+                               .realm = hf_store_entered(s)};
+    unsigned before = hf_broker_enter(s);
+    struct names names = list_names(s);
+    struct topic t;
+
+    for (const struct hf_slice *name = names.at; name < names.at + names.n; name++) {
+        if (topic_get(s, *name, &t) && settings_exceed_majority(s, &t)) {
+            snprintf(notice.subject, sizeof notice.subject, "topic %.*s", (int)name->len, name->ptr);
+            cb(data, &notice);
+        }
+    }
+    free_names(&names);
+    hf_store_select(s, before);
 }

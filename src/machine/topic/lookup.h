@@ -2,6 +2,7 @@
 #ifndef HF_TOPIC_LOOKUP_H
 #define HF_TOPIC_LOOKUP_H
 
+#include "base/notices.h"
 #include "store/items.h"
 #include "topic/topic.h"
 
@@ -22,5 +23,8 @@ struct hf_topics_version {
     uint8_t bytes[16];
 };
 struct hf_topics_version hf_topics_version(struct hf_store *s);
+
+/* Visits the topics of the entered realm that refuse records from HF_LEVEL_REDIS_8 on. It selects the database. */
+void hf_topic_visit_unwritable(struct hf_store *s, hf_notice_cb *cb, void *data);
 
 #endif

@@ -445,18 +445,23 @@ static uint32_t count_voters(struct hf_store *store)
     return hf_configuration_voters(&members);
 }
 
-bool settings_lack_replicas(struct hf_store *store, const struct topic *t)
+bool settings_exceed_majority(struct hf_store *store, const struct topic *t)
 {
     static const struct setting wanted = {.name = REPLICAS, .fallback = "1"};
     struct hf_slice text;
     uint32_t voters;
     int64_t n;
 
-    if (t->id == 0 || hf_store_level(store) < HF_LEVEL_REDIS_8 ||
-        find_value(topic_borrow_overrides(store, t), &wanted, &text) == HF_ORIGIN_BUILT_IN || !hf_parse_int64(text, &n))
+    if (t->id == 0 || find_value(topic_borrow_overrides(store, t), &wanted, &text) == HF_ORIGIN_BUILT_IN ||
+        !hf_parse_int64(text, &n))
         return false;
     voters = count_voters(store);
     return voters != 0 && n > voters / 2 + 1;
+}
+
+bool settings_lack_replicas(struct hf_store *store, const struct topic *t)
+{
+    return hf_store_level(store) >= HF_LEVEL_REDIS_8 && settings_exceed_majority(store, t);
 }
 
 /* More replicas than there are make appends fail, as in Kafka. A number that Kafka would find would do so here too. */

@@ -64,6 +64,8 @@ bool settings_resolve(struct hf_slice overrides, int64_t values[TOPIC_SETTINGS],
 /* Reports whether min.insync.replicas of the topic exceeds a majority of the voters. */
 struct topic;
 bool settings_lack_replicas(struct hf_store *s, const struct topic *t);
+/* The same, regardless of the feature level. */
+bool settings_exceed_majority(struct hf_store *s, const struct topic *t);
 /* Raises a retention that was not given to these defaults of the cluster. Do not store the result. */
 void settings_extend_retention(struct hf_store *s, struct topic *t, int64_t ms, int64_t bytes);
 /* Appends the list of _topic-settings. */

@@ -9,6 +9,8 @@
 #include "types/types.h"
 
 #include "base/mem.h"
+#include "base/notices.h"
+#include "store/realms.h"
 
 #include <inttypes.h>
 
@@ -65,9 +67,13 @@ static bool may_take(struct hf_apply_ctx *cx, struct hf_slice key, uint64_t rank
         return false;
     }
     bytes = 2 * (bytes + n * ELEMENT_HEAD_BYTES); /* the reply and a copy */
-    if (bytes <= HF_DEMAND_BYTES_MIN || bytes <= cx->budget.bytes || cx->budget.bytes == 0 ||
-        hf_store_level(cx->store) < HF_LEVEL_NO_WAIVERS)
+    if (bytes <= HF_DEMAND_BYTES_MIN || bytes <= cx->budget.bytes || cx->budget.bytes == 0)
         return true;
+    if (hf_store_level(cx->store) < HF_LEVEL_NO_WAIVERS) {
+        hf_notice("A pop of more than half of apply-memory will fail. Use a smaller count.",
+                  hf_store_entered(cx->store), "a pop from a list");
+        return true;
+    }
     (void)hf_store_fits(cx->store, bytes); /* this ends a request that runs under the meter */
     hf_reply_errorf(out, HF_ERR_BUDGET " (%" PRIu64 " bytes); nothing was removed: use a smaller count",
                     cx->budget.bytes);

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "engine/preempt.h"
+#include "engine/run.h"
 
 #define SQLITE_CORE 1
 #include <sqlite3ext.h>
@@ -94,7 +95,13 @@ static int on_update(sqlite3_vtab *vtab, int argc, sqlite3_value **argv, sqlite3
         return hf_commands_fail(&t->base, SQLITE_READONLY, "commands cannot be run here");
     preemption = preempt_suspend();
     t->base.rounds_reals = !t->commands->caller->has_number_level;
+    t->base.has_rounded = false;
     rc = hf_commands_read(&t->base, argv, &n);
+    if (t->base.has_rounded)
+        run_notice(t->commands->caller,
+                   "A REAL in a row of hf_commands will have up to 17 digits instead of 15. Where it names a key or a "
+                   "member, use CAST(x AS TEXT).",
+                   hf_slice_str("INSERT INTO hf_commands"));
     in = hf_reader(hf_buf_slice(&t->words));
     if (rc == SQLITE_OK && (rc = put_row(t->commands, &in, n, &error)) != SQLITE_OK)
         (void)hf_commands_fail(&t->base, rc, "%.*s", (int)error.len, (const char *)error.data);

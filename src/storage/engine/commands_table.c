@@ -127,6 +127,8 @@ static int put_value(struct hf_commands *t, sqlite3_value *value)
     if (type == SQLITE_FLOAT && !t->rounds_reals) {
         len = real_word(real, t->api->value_double(value));
         bytes = real;
+    } else if (type == SQLITE_FLOAT && bytes != NULL) {
+        t->has_rounded |= strtod(bytes, NULL) != t->api->value_double(value);
     }
     if (bytes == NULL && type != SQLITE_NULL && (type != SQLITE_BLOB || len != 0))
         return SQLITE_NOMEM;

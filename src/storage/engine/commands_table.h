@@ -27,6 +27,7 @@ struct hf_commands {
     size_t *lengths[COMMANDS_LENGTHS]; /* of the provider's rows, which follow savepoints; the last may be NULL */
     bool keeps_statement;              /* the one that splits `words` */
     bool rounds_reals;                 /* to 15 digits, as SQLite does */
+    bool has_rounded;                  /* out: that has changed a value */
     /* private */
     sqlite3_stmt *split;
     size_t (*savepoints)[COMMANDS_LENGTHS];

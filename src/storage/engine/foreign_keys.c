@@ -60,7 +60,7 @@ bool foreign_keys_would_cascade(struct hf_engine *e, struct hf_slice sql)
     bool is_found = false;
     struct hf_ddl ddl;
 
-    if (!e->config.is_writer || !e->caller.has_rebuild_level || !drops_table(e, sql, &ddl))
+    if (!e->config.is_writer || !drops_table(e, sql, &ddl))
         return false;
     hf_ddl_unquote(ddl.name, &table);
     hf_buf_put_u8(&table, 0);

@@ -2,11 +2,13 @@
 #include "engine/run.h"
 
 #include "base/mem.h"
+#include "base/notices.h"
 #include "dialect/complaints.h"
 #include "engine/commands.h"
 #include "engine/guard.h"
 #include "engine/preempt.h"
 #include "engine/triggers.h"
+#include "pipeline/call.h"
 #include "pipeline/ddl.h"
 
 #include <inttypes.h>
@@ -386,6 +388,48 @@ int run_check_write(struct run *r)
     return run_fail(r, SQLITE_READONLY, sqlite3_errstr(SQLITE_READONLY));
 }
 
+/* Only a node's clients have on_statement. */
+void run_notice(const struct hf_engine_caller *caller, const char *advice, struct hf_slice sql)
+{
+    struct hf_slice user = caller->user_name.len != 0 ? caller->user_name : hf_slice_str("default");
+    struct hf_engine_statement shape;
+
+    if (caller->on_statement == NULL)
+        return;
+    shape_make(&shape, sql);
+    hf_notice(advice, 0, "user %.*s: %.*s", (int)user.len, user.ptr, (int)shape.len, shape.text);
+}
+
+/* Below HF_LEVEL_NUMBERS, the statement runs regardless. */
+static int check_words(struct run *r, struct statement *s)
+{
+    struct hf_engine *e = r->e;
+    size_t len = r->message.len;
+    /* The schema of an open transaction may be rolled back. */
+    int rc = statement_check_words(s->is_cached && !hf_engine_in_transaction(e) ? &e->cache : NULL, s->stmt,
+                                   s->step->args, &r->message);
+
+    if (e->caller.has_number_level)
+        return rc;
+    r->message.len = len;
+    if (rc == SQLITE_RANGE)
+        run_notice(&e->caller, "These statements compare a number without a typed column, and will fail. Add TYPES.",
+                   s->text);
+    return SQLITE_OK;
+}
+
+static bool would_cascade(struct hf_engine *e, struct hf_slice sql)
+{
+    if (!foreign_keys_would_cascade(e, sql))
+        return false;
+    if (!e->caller.has_rebuild_level)
+        run_notice(&e->caller,
+                   "DROP TABLE will fail if it changes rows that refer to the table. Send PRAGMA foreign_keys = ON or "
+                   "OFF with it.",
+                   sql);
+    return e->caller.has_rebuild_level;
+}
+
 static int execute(struct run *r, struct statement *s)
 {
     struct hf_engine *e = r->e;
@@ -399,10 +443,14 @@ static int execute(struct run *r, struct statement *s)
         e->open_summary.bytes.len + e->committed_summary.bytes.len > HF_SUMMARY_BYTES_MAX)
         return run_fail(r, SQLITE_TOOBIG, "the statements that change the schema exceed 64 MiB; split the work");
     rc = statement_bind(s->stmt, s->step->args, &r->message);
-    if (rc == SQLITE_OK && (r->flags & HF_PIPELINE_UNTYPED) && e->caller.has_number_level && r->call == NULL &&
-        !(s->flags & HF_RESULT_EXPLAIN)) /* the schema of an open transaction may be rolled back */
-        rc = statement_check_words(s->is_cached && !hf_engine_in_transaction(e) ? &e->cache : NULL, s->stmt,
-                                   s->step->args, &r->message);
+    if (rc == SQLITE_OK && (r->flags & HF_PIPELINE_UNTYPED) && r->call == NULL && !(s->flags & HF_RESULT_EXPLAIN))
+        rc = check_words(r, s);
+    if (rc == SQLITE_OK && e->caller.interpret == NULL && e->caller.on_statement != NULL &&
+        sqlite3_table_column_metadata(e->db, "main", HF_CALL_TABLE, NULL, NULL, NULL, NULL, NULL, NULL) == SQLITE_OK)
+        run_notice(&e->caller,
+                   "The database of these statements has a table " HF_CALL_TABLE
+                   ", which is now read-only and reserved for functions. Rename it.",
+                   s->text);
     if (rc == SQLITE_RANGE)
         r->code = HF_SQL_ARGS_INVALID;
     if (rc != SQLITE_OK)
@@ -782,7 +830,7 @@ static void run_statement(struct run *r, struct statement *s)
         call_run(r, s);
     else if (s->kind == STATEMENT_VACUUM_INTO)
         run_fail(r, SQLITE_ERROR, "VACUUM INTO is not supported; holdfast export --sqlite copies the database");
-    else if (runs && s->kind == STATEMENT_OTHER && !keeps_rows && foreign_keys_would_cascade(e, sql))
+    else if (runs && s->kind == STATEMENT_OTHER && !keeps_rows && would_cascade(e, sql))
         run_fail(r, SQLITE_CONSTRAINT_FOREIGNKEY,
                  "DROP TABLE would delete or change the rows that refer to the table; to keep them, send PRAGMA "
                  "foreign_keys = OFF before the transaction, or else delete the table's rows first");

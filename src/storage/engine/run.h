@@ -44,6 +44,9 @@ struct statement {
     struct hf_buf checked_table; /* the argument of PRAGMA integrity_check, with a zero byte */
 };
 
+/* Records a statement that the next feature level would treat differently (base/notices.h). */
+void run_notice(const struct hf_engine_caller *caller, const char *advice, struct hf_slice sql);
+
 /* These set the error of the step, and return a code other than SQLITE_OK. */
 int run_refuse(struct run *r, const char *code, const char *message);
 int run_fail(struct run *r, int rc, const char *message);

@@ -59,7 +59,7 @@ static const struct {
      LOCAL, CLUSTER},
     {"member", "list, add, remove, promote, demote or replace members, or mark spares", hf_tool_member, ROOT, CLUSTER},
     {"transfer", "transfer leadership", hf_tool_transfer, ROOT, CLUSTER},
-    {"upgrade", "end the hold of an upgrade: holdfast upgrade finalize", hf_tool_upgrade, ROOT, CLUSTER},
+    {"upgrade", "check and finalize a held upgrade", hf_tool_upgrade, ROOT, CLUSTER},
     {"compact", "reclaim disk space and erase deleted data, one member at a time", hf_tool_compact, ROOT, CLUSTER},
     {"check", "verify all data on the disk of every member", hf_tool_check, ROOT, CLUSTER},
     {"backup", "write the cluster's state to a file; backup verify FILE checks one", hf_tool_backup, ROOT, RECOVERY},

@@ -1,4 +1,4 @@
-/* upgrade.c: `holdfast upgrade finalize`, which ends the hold of an upgrade in all shards. It keeps no record: each
+/* upgrade.c: `holdfast upgrade`, which checks and ends the hold of an upgrade in all shards. It keeps no record: each
  * step follows from a new listing, so a repeated command continues where an interrupted one has ended. */
 #include "acl/losses.h"
 #include "base/crashpoint.h"
@@ -12,6 +12,7 @@
 #include "tool/times.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #define FINALIZE "HF.UPGRADE FINALIZE"
 
@@ -26,18 +27,20 @@ struct upgrade {
 
 static void print_help(void)
 {
-    printf("usage: holdfast upgrade finalize [--yes] [options]\n\n"
-           "Ends the hold of an upgrade, and enables the features of the new release. Until then, the cluster keeps\n"
-           "its feature level, and each node can return to the previous release with all its data. Afterwards that\n"
-           "release refuses the data directories, and all later backups, exports and moments of the archive.\n\n"
-           "Every member of every shard must be running the new release. If there is an archive, the command first\n"
-           "completes it, and prints the last moment that the previous release can restore. After a failure or an\n"
-           "interruption, run it again. A new cluster does not need it.\n\n"
-           "Before it asks for confirmation, it lists the users that will lose access to tables or topics, and the\n"
-           "stored scripts that may rely on a returned error to undo their writes.\n\n"
-           "      --yes                   do not ask for confirmation\n\n"
-           "%s",
-           hf_tool_options_help);
+    printf(
+        "usage: holdfast upgrade check [options]\n"
+        "       holdfast upgrade finalize [--yes] [options]\n\n"
+        "check lists what finalize would change: for users, stored scripts, topics and settings, and for the\n"
+        "requests that each node has seen since it started. It exits with 1 if it finds any, or cannot ask a node.\n\n"
+        "finalize ends the hold of an upgrade, and enables the new features. Until then, the cluster keeps its\n"
+        "feature level, and each node can return to the previous release with all its data. Afterwards that\n"
+        "release refuses the data directories, and all later backups, exports and moments of the archive.\n\n"
+        "Every member of every shard must be running the new release. If there is an archive, finalize first\n"
+        "completes it, and prints the last moment that the previous release can restore. After a failure or an\n"
+        "interruption, run it again. It prints the list of check before it asks for confirmation.\n\n"
+        "      --yes                   do not ask for confirmation\n\n"
+        "%s",
+        hf_tool_options_help);
 }
 
 static bool is_member(const struct hf_listed_node *n)
@@ -121,58 +124,6 @@ static bool are_all_upgraded(const struct upgrade *u)
     return is_ok;
 }
 
-struct losses {
-    struct hf_slice user;
-    bool has_any;
-};
-
-static void print_loss(void *data, struct hf_slice pattern, struct hf_slice prefixes)
-{
-    struct losses *l = data;
-
-    hf_tool_printable_error("warning: the key pattern ~%.*s of user %.*s will no longer reach %.*s", (int)pattern.len,
-                            pattern.ptr, (int)l->user.len, l->user.ptr, (int)prefixes.len, prefixes.ptr);
-    l->has_any = true;
-}
-
-/* A line of ACL LIST is "user NAME RULES". */
-static void print_losses_of(struct losses *l, const redisReply *line)
-{
-    const size_t skipped = sizeof "user " - 1;
-    const char *rules = line->len > skipped ? memchr(line->str + skipped, ' ', line->len - skipped) : NULL;
-    struct hf_acl_user *user;
-
-    if (rules == NULL)
-        return;
-    l->user = hf_slice(line->str + skipped, (size_t)(rules - line->str) - skipped);
-    user = hf_acl_user_parse(hf_slice(rules + 1, line->len - skipped - l->user.len - 1));
-    hf_acl_visit_losses(user, print_loss, l);
-    hf_acl_user_free(user);
-}
-
-static void warn_of_losses(struct upgrade *u)
-{
-    struct hf_tool_request r = {0};
-    struct losses l = {0};
-    const redisReply *users;
-
-    if (u->listing->shards[0].level >= HF_LEVEL_PREFIXES)
-        return;
-    hf_commands_init();
-    hf_tool_add(&r, WORDS(W("ACL"), W("LIST")));
-    (void)hf_tool_send(u->tool, &r, HF_TOOL_ALWAYS);
-    users = r.replies[0];
-    if (!users || users->type != REDIS_REPLY_ARRAY)
-        hf_tool_error("warning: cannot check which users will lose access to tables or topics: ACL LIST failed: %s",
-                      users && users->str ? users->str : u->tool->client.why);
-    for (size_t i = 0; users && i < users->elements; i++)
-        print_losses_of(&l, users->element[i]);
-    if (l.has_any)
-        hf_tool_error("to keep such an access, first add a pattern that begins with its prefix, as in: "
-                      "holdfast cli ACL SETUSER NAME '~table:*'");
-    hf_tool_request_free(&r);
-}
-
 /* Returns the reply, or NULL. Either way, tool->client.why describes a failure. */
 static redisReply *ask(struct upgrade *u, const struct hf_listed_node *node, const char *command, bool *is_sent)
 {
@@ -194,62 +145,196 @@ static redisReply *ask(struct upgrade *u, const struct hf_listed_node *node, con
     return reply;
 }
 
-/* The scripts of the root are in several shards, so `seen` has their lines. */
-static void print_script(const redisReply *script, struct hf_buf *seen)
-{
-    struct hf_slice tenant = hf_tool_bytes(hf_tool_at(script, 0));
-    const redisReply *number = hf_tool_at(script, 3);
-    struct hf_buf line = {0};
+/* ---- what finalizing would change ---------------------------------------------------------------- */
 
-    hf_tool_put_printable(&line, hf_tool_bytes(hf_tool_at(script, 1)));
-    hf_buf_put_u8(&line, ' ');
-    hf_tool_put_printable(&line, hf_tool_bytes(hf_tool_at(script, 2)));
-    hf_buf_printf(&line, "%s", tenant.len != 0 ? " of tenant " : "");
-    hf_tool_put_printable(&line, tenant);
-    hf_buf_printf(&line, " may return an error, in line %lld: ", number ? number->integer : 0);
-    hf_tool_put_printable(&line, hf_tool_bytes(hf_tool_at(script, 4)));
-    if (tenant.len != 0 || seen->len == 0 || !memmem(seen->data, seen->len, line.data, line.len))
-        hf_tool_error("warning: the %.*s", (int)line.len, (const char *)line.data);
-    if (tenant.len == 0)
-        hf_buf_put(seen, line.data, line.len);
-    hf_buf_free(&line);
+struct finding {
+    struct hf_buf advice, subject;
+    int64_t last_ms; /* 0 = it is in the stored state */
+};
+
+struct findings {
+    struct finding *at;
+    size_t n, cap;
+    struct hf_slice user; /* whose patterns are being visited */
+    bool is_partial;
+};
+
+static struct finding *add_finding(struct findings *all, struct hf_slice advice)
+{
+    struct finding *f;
+
+    if (all->n == all->cap) {
+        all->cap = 2 * all->cap + 8;
+        all->at = hf_realloc(all->at, all->cap * sizeof *all->at);
+    }
+    f = &all->at[all->n++];
+    *f = (struct finding){0};
+    hf_buf_put(&f->advice, advice.ptr, advice.len);
+    return f;
 }
 
-/* Returns whether the shard has such scripts. */
-static bool print_scripts(struct upgrade *u, uint32_t shard, struct hf_buf *seen)
+static void add_loss(void *data, struct hf_slice pattern, struct hf_slice prefixes)
+{
+    struct findings *all = data;
+    struct finding *f = add_finding(all, W("These users will lose access. To keep it, first add a pattern that begins "
+                                           "with the prefix, as in: ACL SETUSER NAME '~table:*'"));
+
+    hf_buf_printf(&f->subject, "the key pattern ~%.*s of user %.*s will no longer reach %.*s", (int)pattern.len,
+                  pattern.ptr, (int)all->user.len, all->user.ptr, (int)prefixes.len, prefixes.ptr);
+}
+
+/* A line of ACL LIST is "user NAME RULES". */
+static void add_losses_of(struct findings *all, const redisReply *line)
+{
+    const size_t skipped = sizeof "user " - 1;
+    const char *rules = line->len > skipped ? memchr(line->str + skipped, ' ', line->len - skipped) : NULL;
+    struct hf_acl_user *user;
+
+    if (rules == NULL)
+        return;
+    all->user = hf_slice(line->str + skipped, (size_t)(rules - line->str) - skipped);
+    user = hf_acl_user_parse(hf_slice(rules + 1, line->len - skipped - all->user.len - 1));
+    hf_acl_visit_losses(user, add_loss, all);
+    hf_acl_user_free(user);
+}
+
+static void check_users(struct upgrade *u, struct findings *all)
+{
+    struct hf_tool_request r = {0};
+    const redisReply *users;
+
+    hf_commands_init();
+    hf_tool_add(&r, WORDS(W("ACL"), W("LIST")));
+    (void)hf_tool_send(u->tool, &r, HF_TOOL_ALWAYS);
+    users = r.replies[0];
+    if (!users || users->type != REDIS_REPLY_ARRAY) {
+        hf_tool_error("warning: cannot check which users will lose access to tables or topics: ACL LIST failed: %s",
+                      users && users->str ? users->str : u->tool->client.why);
+        all->is_partial = true;
+    }
+    for (size_t i = 0; users && i < users->elements; i++)
+        add_losses_of(all, users->element[i]);
+    hf_tool_request_free(&r);
+}
+
+static void check_node(struct upgrade *u, const struct hf_listed_node *node, struct findings *all)
 {
     long long cursor = 0;
-    bool has_any = false, is_sent;
+    bool is_sent;
 
     do {
         char command[64];
         redisReply *reply;
 
-        snprintf(command, sizeof command, "HF.UPGRADE SCRIPTS %lld", cursor);
-        reply = ask(u, hf_listing_contact(u->listing, shard, NULL), command, &is_sent);
-        if (hf_tool_count(reply) != 2)
-            hf_tool_error("warning: cannot check the scripts of shard %" PRIu32 ": %s", shard, u->tool->client.why);
+        snprintf(command, sizeof command, "HF.UPGRADE CHECK %lld", cursor);
+        reply = ask(u, node, command, &is_sent);
+        if (hf_tool_count(reply) != 2) {
+            hf_tool_printable_error("warning: cannot check node %s: %s", node->name,
+                                    node->level == HF_LEVEL_FLOOR ? "it runs an earlier release" : u->tool->client.why);
+            all->is_partial = true;
+        }
         cursor = hf_tool_count(reply) == 2 ? hf_tool_at(reply, 0)->integer : 0;
-        for (size_t i = 0; i < hf_tool_count(hf_tool_at(reply, 1)); i++, has_any = true)
-            print_script(hf_tool_at(hf_tool_at(reply, 1), i), seen);
+        for (size_t i = 0; i < hf_tool_count(hf_tool_at(reply, 1)); i++) {
+            const redisReply *row = hf_tool_at(hf_tool_at(reply, 1), i), *last_ms = hf_tool_at(row, 3);
+            struct hf_slice tenant = hf_tool_bytes(hf_tool_at(row, 1)), subject = hf_tool_bytes(hf_tool_at(row, 2));
+            struct finding *f = add_finding(all, hf_tool_bytes(hf_tool_at(row, 0)));
+
+            if (tenant.len != 0)
+                hf_buf_printf(&f->subject, "tenant %.*s: ", (int)tenant.len, tenant.ptr);
+            hf_buf_put(&f->subject, subject.ptr, subject.len);
+            f->last_ms = last_ms ? last_ms->integer : 0;
+        }
         freeReplyObject(reply);
     } while (cursor != 0);
-    return has_any;
 }
 
-static void warn_of_scripts(struct upgrade *u)
+static int compare_texts(const struct finding *a, const struct finding *b)
 {
-    struct hf_buf seen = {0};
-    bool has_any = false;
+    int order = hf_slice_cmp(hf_buf_slice(&a->advice), hf_buf_slice(&b->advice));
 
-    for (uint32_t k = 0; k < u->listing->n_shards; k++)
-        if (u->listing->shards[k].level < HF_LEVEL_WHOLE)
-            has_any |= print_scripts(u, k, &seen);
-    if (has_any)
-        hf_tool_error("a script that returns an error will keep its writes, as in Redis; where they must be undone, "
-                      "first raise the error instead, as in: error(redis.error_reply('EMPTY sold out'))");
-    hf_buf_free(&seen);
+    return order != 0 ? order : hf_slice_cmp(hf_buf_slice(&a->subject), hf_buf_slice(&b->subject));
 }
+
+/* The latest of equal findings comes first. */
+static int compare_findings(const void *left, const void *right)
+{
+    const struct finding *a = left, *b = right;
+    int order = compare_texts(a, b);
+
+    return order != 0 ? order : (a->last_ms < b->last_ms) - (a->last_ms > b->last_ms);
+}
+
+static void print_finding(const struct finding *f, bool is_first_of_kind, FILE *to)
+{
+    struct hf_buf text = {0};
+    char when[HF_TIME_SIZE];
+
+    if (is_first_of_kind) {
+        hf_tool_put_printable(&text, hf_buf_slice(&f->advice));
+        hf_buf_put_u8(&text, '\n');
+    }
+    hf_buf_printf(&text, "  ");
+    hf_tool_put_printable(&text, hf_buf_slice(&f->subject));
+    if (f->last_ms != 0) {
+        hf_time_format(f->last_ms, when);
+        hf_buf_printf(&text, " (last at %s)", when);
+    }
+    fprintf(to, "%.*s\n", (int)text.len, (const char *)text.data);
+    hf_buf_free(&text);
+}
+
+/* Prints the findings of all held shards, or appends them to `array` if that is not NULL. Returns true if all nodes
+ * have answered, and there are none. */
+static bool report(struct upgrade *u, FILE *to, json_t *array)
+{
+    const struct hf_listing *l = u->listing;
+    struct findings all = {0};
+
+    if (l->shards[0].level < HF_LEVEL_PREFIXES)
+        check_users(u, &all);
+    for (const struct hf_listed_node *n = l->nodes; n < l->nodes + l->n_nodes; n++)
+        if (is_member(n) && l->shards[n->shard].level < u->level)
+            check_node(u, n, &all);
+    if (all.n != 0)
+        qsort(all.at, all.n, sizeof *all.at, compare_findings);
+    for (size_t i = 0; i < all.n; i++) {
+        const struct finding *f = &all.at[i];
+
+        if (i != 0 && compare_texts(f - 1, f) == 0)
+            continue;
+        if (array)
+            json_array_append_new(array, HF_JSON_OBJECT(JSON("advice", hf_buf_slice(&f->advice)),
+                                                        JSON("subject", hf_buf_slice(&f->subject)),
+                                                        JSON_OR_NULL(f->last_ms != 0, "last_ms", f->last_ms)));
+        else
+            print_finding(f, i == 0 || !hf_slice_eq(hf_buf_slice(&f[-1].advice), hf_buf_slice(&f->advice)), to);
+    }
+    for (size_t i = 0; i < all.n; i++) {
+        hf_buf_free(&all.at[i].advice);
+        hf_buf_free(&all.at[i].subject);
+    }
+    hf_free(all.at);
+    return all.n == 0 && !all.is_partial;
+}
+
+static int check(struct upgrade *u)
+{
+    int code = list(u);
+    json_t *array;
+    bool is_clear;
+
+    if (code != HF_TOOL_OK)
+        return code;
+    array = u->tool->style == HF_TOOL_JSON ? json_array() : NULL;
+    is_clear = report(u, stdout, array);
+    if (array)
+        hf_json_print(HF_JSON_OBJECT(JSON("findings", array)));
+    else if (is_clear)
+        puts(next_shard(u) == HF_SHARD_NONE ? "No upgrade is held." : "Nothing was found that finalize would change.");
+    return is_clear ? HF_TOOL_OK : HF_TOOL_FAILED;
+}
+
+/* ---- finalizing ---------------------------------------------------------------------------------- */
 
 static redisReply *ask_archive(struct upgrade *u, const char *command)
 {
@@ -366,10 +451,8 @@ static int finalize(struct upgrade *u, bool is_sure)
     if (is_held) {
         if (!are_all_upgraded(u))
             return fail(u, HF_TOOL_FAILED);
-        if (u->level > HF_LEVEL_FLOOR) {
-            warn_of_losses(u);
-            warn_of_scripts(u);
-        }
+        if (u->level > HF_LEVEL_FLOOR)
+            (void)report(u, stderr, NULL);
         if ((!is_sure &&
              !hf_tool_confirm("Afterwards, no node can return to the previous release. Type yes:", "yes")) ||
             (!u->has_begun && !complete_archive(u)))
@@ -394,12 +477,12 @@ int hf_tool_upgrade(struct hf_tool *tool, int argc, char **argv)
 
     if (!hf_options_parse(tool, options, argc, argv, print_help, &action, 1, &code))
         return code;
-    if (!action || strcmp(action, "finalize") != 0)
-        return HF_OPTIONS_FAIL_SUBCOMMAND("upgrade", action, (const char *[]){"finalize"});
+    if (!action || (strcmp(action, "check") != 0 && strcmp(action, "finalize") != 0))
+        return HF_OPTIONS_FAIL_SUBCOMMAND("upgrade", action, ((const char *[]){"check", "finalize"}));
     if (!hf_tool_default_server(tool))
         return HF_TOOL_USAGE;
     tool->client.is_quiet = true; /* shard 0 normally waits for the reports of the others, which is no outage */
-    code = finalize(&u, is_sure);
+    code = strcmp(action, "check") == 0 ? check(&u) : finalize(&u, is_sure);
     hf_free(u.listing);
     return code;
 }
