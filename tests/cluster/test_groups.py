@@ -2,12 +2,15 @@
 """Consumer groups over Kafka's protocol: every version of their APIs, permissions, and librdkafka's consumers.
 Run: HOLDFASTD=build/holdfastd [KAFKA_PYTHON=...] tests/cluster/test_groups.py [part of a test's name ...]
 KAFKA_PYTHON is a Python that has confluent-kafka."""
+import json
 import os
+import re
 import subprocess
 
 from harness import PATIENCE, Cluster, Skip, at, run_tests, tool, wait_for
 from kafka_clients import COMMIT, HEARTBEAT, JOIN, SYNC, ask
 from kafka_wire import Kafka
+from replies import as_map, checked_pipeline, in_multi, new_user, txn_branch
 
 OFFSETS, LEAVE, DESCRIBE, LIST, DELETE = 9, 13, 15, 16, 42
 
@@ -95,6 +98,44 @@ def test_every_version_through_a_follower():
         check_permissions(cluster)
 
 
+def test_the_lag_includes_partitions_without_a_commit():
+    """Of the topics with a commit or a subscription, as far as the user may read them."""
+    with Cluster(1).with_kafka() as cluster:
+        node = cluster.leader()
+        conn = node.conn()
+        for topic, n in ("a", 1), ("b", 3), ("c", 2), ("unread", 1):
+            node.call("HF.TOPIC", "CREATE", topic, "PARTITIONS", n)
+            checked_pipeline(conn, [("HF.PRODUCE", topic, "PARTITION", p, "VALUE", "v") for p in range(n)] * 10)
+        node.call("HF.TOPIC", "TRIM", "b", 2, 4)
+        node.call("HF.GROUP", "COMMIT", "g", "b", 1, 7)
+
+        def rows(who, *words):
+            found = map(as_map, who.call("HF.GROUP", "OFFSETS", *words))
+            return [(row["topic"], row["partition"], row["offset"], row["lag"]) for row in found]
+
+        def lags(who):
+            nested = who.call("HF.TXN", "THEN", *txn_branch([("SET", "k", "v"), ("HF.GROUP", "DESCRIBE", "g")]))[1][1]
+            script = who.call("EVAL", "return redis.call('HF.GROUP', 'DESCRIBE', 'g')", 0)
+            queued = in_multi(who, ("HF.GROUP", "DESCRIBE", "g"))[0]
+            replies = who.call("HF.GROUP", "DESCRIBE", "g"), who.call("HF.GROUP", "LIST", "g")[0], nested, script, queued
+            return [as_map(reply)["lag"] for reply in replies]
+
+        of_b = [("b", 0, -1, 10), ("b", 1, 7, 3), ("b", 2, -1, 6)]
+        assert rows(conn, "g") == of_b[1:2] and rows(conn, "g", "*", "ALL") == of_b and lags(conn) == [19] * 5
+        topics = b"\0\0\0\0\0\4" + b"".join(len(t).to_bytes(2) + t for t in (b"c", b"none", b"a", b"c"))
+        assert Kafka(node.kafka_port).ask(JOIN, 2, "g", 60000, 60000, "", "consumer", [("range", topics)])[1] == 0
+        assert rows(conn, "g", "*", "ALL") == [("a", 0, -1, 10), *of_b, ("c", 0, -1, 10), ("c", 1, -1, 10)]
+        assert rows(conn, "g", "b", "ALL") == of_b and lags(conn) == [49] * 5
+        ann = new_user(node, node, "ann", "~k", "~group:*", "%R~topic:a", "+@all")
+        assert rows(ann, "g", "*", "ALL") == [("a", 0, -1, 10), of_b[1]] and lags(ann) == [13] * 5
+        shown = json.loads(tool("group", "lag", "g", "b", "--json", *at(node))[1])
+        assert [(row["offset"], row["lag"]) for row in shown] == [(None, 10), (7, 3), (None, 6)]
+        assert re.search(r"(?m)^c +1 +- +10 +10$", tool("group", "describe", "g", *at(node))[1])
+        for lag in 49, 50:
+            wait_for("the metric", lambda: f'consumer_group_lag{{group="g"}} {lag}\n' in node.http("/metrics")[1])
+            node.call("HF.PRODUCE", "c", "VALUE", "v")
+
+
 CONSUMER = """
 import select, sys
 from confluent_kafka import Consumer
@@ -157,4 +198,5 @@ def test_cooperative_static_members_keep_their_partitions():
 
 
 if __name__ == "__main__":
-    run_tests([test_every_version_through_a_follower, test_cooperative_static_members_keep_their_partitions])
+    run_tests([test_every_version_through_a_follower, test_the_lag_includes_partitions_without_a_commit,
+               test_cooperative_static_members_keep_their_partitions])

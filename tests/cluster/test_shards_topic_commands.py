@@ -332,6 +332,17 @@ def test_lags_and_resets_cover_all_shards():
     assert len(run(nodes[2], "consume", "--group", "plain", "lagging").splitlines()) == 13
     assert ask(nodes[0], "HF.GROUP", "DESCRIBE", "plain")["lag"] == 0
 
+    nodes[0].call("HF.GROUP", "COMMIT", "begun", "lagging", 1, 1)
+    rows = ask(nodes[1], "HF.GROUP", "OFFSETS", "begun", "*", "ALL")
+    assert [(row["offset"], row["end"], row["lag"]) for row in rows] == [(-1, 3, 3), (1, 4, 3), (-1, 5, 5), (-1, 6, 4)]
+    assert ask(nodes[2], "HF.GROUP", "DESCRIBE", "begun")["lag"] == 15
+    nodes[0].call("ACL", "SETUSER", "watcher", "on", ">pw", "~group:*", "+hf.group")
+    for words in ("DESCRIBE", "begun"), ("LIST", "begun"):
+        reply = decoded(converse(nodes[0], ("HELLO", 3, "AUTH", "watcher", "pw"), ("HF.GROUP", *words))[1])
+        assert (reply[0] if words[0] == "LIST" else reply)["lag"] == 3, reply
+    nodes[0].call("ACL", "DELUSER", "watcher")
+    nodes[0].call("HF.GROUP", "DELETE", "begun")
+
     nodes[2].pause()
     resetter = nodes[1].conn()
     try:

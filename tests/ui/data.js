@@ -49,13 +49,7 @@ export async function the_lag_includes_partitions_without_a_commit() {
     await link(page, 'meter-begun').click();
     await becomes('the lag of the partitions', column('Offsets', 5), [30, 20, 30]);
     assert.equal(await page.locator('dt:text-is("Lag") + dd').innerText(), '80');
-
-    await page.route('**/run', (route) =>
-        /"HF.TOPIC","OFFSETS"/.test(route.request().postData())
-            ? route.fulfill({ json: { replies: ['OK', { error: 'NOPERM' }] } })
-            : route.fallback(),
-    );
-    await page.locator('dt:text-is("Lag") + dd').getByText('unknown').waitFor();
+    assert.deepEqual(await column('Offsets', 3)(), ['–', '10', '–']);
 }
 
 export async function records_are_found_around_an_aborted_transaction() {

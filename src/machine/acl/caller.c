@@ -2,6 +2,7 @@
 #include "acl/caller.h"
 
 #include "acl/internal.h"
+#include "base/mem.h"
 #include "command/args.h"
 #include "command/carrier.h"
 #include "command/ops.h"
@@ -17,7 +18,8 @@ bool hf_command_needs_caller(const struct hf_command *row)
     if (row->id == UINT16_MAX || (row->flags & HF_CMD_ADMIN))
         return false;
     if (row->doc.group == HF_GROUP_TOPIC)
-        return (row->flags & HF_CMD_READ) && strcmp(row->name, "hf.topic|list") == 0;
+        return (row->flags & HF_CMD_READ) &&
+               (strcmp(row->name, "hf.topic|list") == 0 || hf_has_prefix_str(hf_slice_str(row->name), "hf.group|"));
     if (row->doc.group == HF_GROUP_SQL)
         return !(row->flags & HF_CMD_SQL) && strcmp(row->name, "sql.pages|check") == 0;
     return row->doc.group == HF_GROUP_HOLDFAST &&
@@ -74,6 +76,15 @@ bool hf_caller_sees_topic(struct hf_caller *c, struct hf_slice topic)
     sees = acl_reaches_object(c->rules, c->row, hf_buf_slice(&key));
     hf_buf_free(&key);
     return sees;
+}
+
+bool hf_acl_may_read_topic(const struct hf_acl_user *u, struct hf_slice topic)
+{
+    char *name = hf_asprintf("topic:%.*s", (int)topic.len, (const char *)topic.ptr);
+    bool may = hf_acl_may_read_object(u, hf_slice_str(name));
+
+    hf_free(name);
+    return may;
 }
 
 /* ---- owners -------------------------------------------------------------------------------------- */

@@ -1,6 +1,6 @@
 /* caller.h: permissions that depend on the state, for commands that reach keys or topics without naming them: those of
- * leases, sessions and timers, and HF.TOPIC LIST. They apply from HF_LEVEL_OWNERS. The results are equal on all nodes.
- * For the thread that has the store, unless a function takes no store. */
+ * leases, sessions and timers, HF.TOPIC LIST and HF.GROUP. They apply from HF_LEVEL_OWNERS. The results are equal on
+ * all nodes. For the thread that has the store, unless a function takes no store. */
 #ifndef HF_ACL_CALLER_H
 #define HF_ACL_CALLER_H
 
@@ -34,6 +34,8 @@ bool hf_caller_is_confined(struct hf_caller *c);
 bool hf_caller_may_read(const struct hf_caller *c, struct hf_slice key);
 /* Reports whether the user may read or write this topic. */
 bool hf_caller_sees_topic(struct hf_caller *c, struct hf_slice topic);
+/* Reports whether these rules allow reading this topic, with any command. */
+bool hf_acl_may_read_topic(const struct hf_acl_user *u, struct hf_slice topic);
 
 /* ---- owners -------------------------------------------------------------------------------------- */
 

@@ -1,6 +1,7 @@
 /* client.c: HF.GROUP, with which Redis clients commit offsets and operators inspect and reset groups. */
 #include "group/handlers.h"
 
+#include "acl/caller.h"
 #include "base/mem.h"
 #include "batch/gaps.h"
 #include "command/budget.h"
@@ -368,7 +369,7 @@ static void read_offset(struct hf_read_ctx *cx, const struct hf_args *args, stru
 
 struct listing {
     struct hf_read_ctx *cx;
-    const struct hf_args *args;
+    const struct hf_slice *topic; /* NULL = all */
     struct hf_reply *out;
     struct group g;
     size_t start;
@@ -380,7 +381,7 @@ static bool reply_commit(void *data, const struct group_commit *commit)
     struct listing *l = data;
     int64_t end, lag;
 
-    if (l->args->n == 4 && !hf_slice_eq(commit->at.topic, l->args->at[3]))
+    if (l->topic != NULL && !hf_slice_eq(commit->at.topic, *l->topic))
         return true;
     if (hf_read_is_too_long(l->cx, l->out, l->start))
         return false;
@@ -391,7 +392,7 @@ static bool reply_commit(void *data, const struct group_commit *commit)
     reply_int_field(l->out, "offset", commit->at.offset);
     reply_int_field(l->out, "end", end);
     reply_int_field(l->out, "lag", lag);
-    reply_int_field(l->out, "time", hf_expiry_to_wall(l->g.store, commit->time_ms));
+    reply_int_field(l->out, "time", commit->revision != 0 ? hf_expiry_to_wall(l->g.store, commit->time_ms) : -1);
     reply_field(l->out, "metadata", commit->at.metadata);
     l->n++;
     return true;
@@ -399,17 +400,26 @@ static bool reply_commit(void *data, const struct group_commit *commit)
 
 static void read_offsets(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
-    struct listing l = {.cx = cx, .args = args, .out = out, .start = out->buf.len};
+    struct listing l = {.cx = cx, .out = out, .start = out->buf.len};
+    struct hf_caller caller = hf_caller_open(cx->store, cx->user, "hf.group|offsets");
+    bool wants_all = args->n == 5 && hf_arg_is(args, 4, "ALL") &&
+                     (!cx->is_in_entry || hf_store_level(cx->store) >= GROUP_LEVEL_LAGS);
     size_t mark;
 
-    if (args->n > 4) {
+    if (args->n > 4 && !wants_all) {
         hf_reply_error(out, HF_ERR_SYNTAX);
         return;
     }
+    if (args->n > 3 && !(wants_all && hf_arg_is(args, 3, "*")))
+        l.topic = &args->at[3];
     group_open_to_read(&l.g, cx->store, args->at[2]);
     mark = hf_reply_begin(out, HF_REPLY_ARRAY);
-    group_offsets_visit(&l.g, reply_commit, &l);
+    if (wants_all)
+        group_partitions_visit(&l.g, &caller, reply_commit, &l);
+    else
+        group_offsets_visit(&l.g, reply_commit, &l);
     hf_reply_end(out, mark, l.n);
+    hf_caller_close(&caller);
     group_close(&l.g);
 }
 
@@ -425,6 +435,7 @@ static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct
     struct hf_buf bytes = {0};
     struct hf_slots slots;
     bool is_sharded = hf_stored_slots(cx->store, &slots);
+    struct hf_caller caller = hf_caller_open(cx->store, cx->user, "hf.group|list");
     struct group g;
     uint32_t n = 0;
 
@@ -443,11 +454,12 @@ static void read_list(struct hf_read_ctx *cx, const struct hf_args *args, struct
         reply_field(out, "name", g.name);
         reply_field(out, "state", hf_slice_str(group_state_name(&g)));
         reply_int_field(out, "members", g.n_members);
-        reply_int_field(out, "lag", group_served_lag(&g));
+        reply_int_field(out, "lag", group_served_lag(&g, &caller));
         group_close(&g);
         n++;
     }
     hf_reply_end(out, mark, n);
+    hf_caller_close(&caller);
     hf_free(names);
     hf_buf_free(&bytes);
 }
@@ -494,6 +506,7 @@ static void reply_member(const struct group *g, const struct group_member *m, st
 
 static void read_describe(struct hf_read_ctx *cx, const struct hf_args *args, struct hf_reply *out)
 {
+    struct hf_caller caller = hf_caller_open(cx->store, cx->user, "hf.group|describe");
     struct group g;
 
     group_open_to_read(&g, cx->store, args->at[2]);
@@ -505,7 +518,7 @@ static void read_describe(struct hf_read_ctx *cx, const struct hf_args *args, st
         reply_field(out, "type", group_text(&g.type));
         reply_field(out, "protocol", group_text(&g.protocol));
         reply_field(out, "leader", group_text(&g.leader));
-        reply_int_field(out, "lag", group_served_lag(&g));
+        reply_int_field(out, "lag", group_served_lag(&g, &caller));
         hf_reply_bulk_str(out, "members");
         hf_reply_array(out, g.n_members);
         for (struct group_members it = {0}; group_members_next(&g, &it);)
@@ -513,6 +526,7 @@ static void read_describe(struct hf_read_ctx *cx, const struct hf_args *args, st
     } else {
         hf_reply_null(out);
     }
+    hf_caller_close(&caller);
     group_close(&g);
 }
 
@@ -609,9 +623,12 @@ static const struct hf_command subcommands[] = {
         .read = read_offsets,
         .visit = visit_reader,
         .slot = group_slot_of_subcommand,
-        GROUP_DOC("O(N log N) for N offsets", "group:string [topic:string]",
+        GROUP_DOC("O(N log N) for N offsets", "group:string [topic:string [ALL]]",
                   "Returns a map for each committed offset of a group: topic, partition, offset, end, lag, the time "
-                  "of the commit, and metadata. The end and the lag are -1 if the partition's shard is unreachable."),
+                  "of the commit, and metadata. The end and the lag are -1 if the partition's shard is unreachable. "
+                  "ALL adds the partitions without a commit, with the offset and time -1, and allows * as the topic. "
+                  "These are in the topics that the user may read and the group has committed in or subscribes to. "
+                  "Their lag counts from the first offset, and is part of the group's."),
     },
     {
         .name = "hf.group|list",

@@ -72,12 +72,25 @@ int64_t group_lag_of(const struct group *g, const struct group_commit *commit, i
  * if the client does not know it. */
 const char *group_commit_obstacle(const struct group *g, const struct hf_group_sender *sender,
                                   const struct hf_group_offset *offset);
+/* Calls cb, which must not use the store, for each topic to which each member subscribes. Returns false if the metadata
+ * of a member cannot be read. */
+bool group_subscriptions_visit(const struct group *g, void (*cb)(void *data, struct hf_slice topic, bool is_denied),
+                               void *data);
 
 /* ---- lags.c -------------------------------------------------------------------------------------- */
 
-/* Like group_lag_of, and its sum, but return -1 if they would need a partition that this shard does not serve. */
+#define GROUP_LEVEL_LAGS 9u /* a feature level */
+
+struct hf_caller;
+/* Like group_offsets_visit. From GROUP_LEVEL_LAGS, it also visits the partitions without a commit, with the offset -1,
+ * in the topics in which the group has an offset or a subscription. A member can subscribe to any name, so the caller
+ * must be allowed to read such a topic, unless it is NULL. */
+void group_partitions_visit(const struct group *g, struct hf_caller *caller,
+                            bool (*cb)(void *data, const struct group_commit *commit), void *data);
+/* Like group_lag_of, and its sum over those partitions, but return -1 if they would need a partition that this shard
+ * does not serve. */
 int64_t group_served_lag_of(const struct group *g, const struct group_commit *commit, int64_t *end);
-int64_t group_served_lag(const struct group *g);
+int64_t group_served_lag(const struct group *g, struct hf_caller *caller);
 group_read_fn group_read_commits;
 
 /* ---- client.c ------------------------------------------------------------------------------------ */

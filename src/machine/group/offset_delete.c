@@ -2,7 +2,6 @@
 #include "group/handlers.h"
 
 #include "base/mem.h"
-#include "group/subscription.h"
 
 #include <stdlib.h>
 
@@ -45,28 +44,10 @@ static bool *flag_of(const struct topics *t, struct hf_slice name)
     return &t->is_subscribed[found != NULL ? (size_t)(found - t->names) : t->n];
 }
 
-/* A consumer's metadata begins with an i16 version and an array of topics, which are the same for all its protocols. As
- * in Kafka, a member whose metadata cannot be read may consume anything. */
-static void mark_subscriptions(struct topics *t, struct hf_slice protocols)
+static void mark(void *data, struct hf_slice topic, bool is_denied)
 {
-    struct hf_reader in = hf_reader(protocols);
-
-    (void)hf_read_slice(&in);
-    in = hf_reader(hf_read_slice(&in));
-    (void)hf_read_u16(&in);
-    for (uint32_t n = __builtin_bswap32(hf_read_u32(&in)); n > 0 && !in.failed; n--)
-        *flag_of(t, hf_read_bytes(&in, __builtin_bswap16(hf_read_u16(&in)))) = true;
-    t->are_all_subscribed = t->are_all_subscribed || in.failed;
-}
-
-static void mark_member(struct topics *t, const struct group *g, struct hf_slice id)
-{
-    struct subscribed s;
-
-    if (!g->is_consumer)
-        mark_subscriptions(t, group_extra_get(g, GROUP_PROTOCOLS, id));
-    for (struct hf_reader in = hf_reader(group_extra_get(g, GROUP_SUBSCRIPTION, id)); subscription_next(&in, &s);)
-        *flag_of(t, s.topic) = true;
+    (void)is_denied;
+    *flag_of(data, topic) = true;
 }
 
 static enum hf_kafka_error check_group(const struct group *g)
@@ -85,8 +66,8 @@ static void delete_offsets(struct group *g, struct hf_reader *in, struct hf_repl
     struct topics t = list_topics(*in);
     uint32_t n = hf_read_u32(in);
 
-    for (struct group_members it = {0}; group_members_next(g, &it);)
-        mark_member(&t, g, group_text(&it.m.id));
+    /* As in Kafka, a member whose metadata cannot be read may consume anything. */
+    t.are_all_subscribed = !group_subscriptions_visit(g, mark, &t);
     hf_reply_array(out, 1 + n);
     hf_reply_int(out, HF_KAFKA_NONE);
     for (; n > 0; n--) {

@@ -4,6 +4,7 @@
 
 #include "group/consumer.h"
 #include "group/rebalance.h"
+#include "group/subscription.h"
 #include "topic/topic.h"
 
 /* The assignment is an i16 version, and an array of topics with arrays of partitions. */
@@ -53,4 +54,30 @@ const char *group_commit_obstacle(const struct group *g, const struct hf_group_s
     if (g->is_consumer ? consumer_owns(g, sender->member, offset) : classic_owns(g, sender->member, offset))
         return NULL;
     return "the partition is not assigned to the member";
+}
+
+bool group_subscriptions_visit(const struct group *g, void (*cb)(void *data, struct hf_slice topic, bool is_denied),
+                               void *data)
+{
+    bool are_known = true;
+
+    for (struct group_members it = {0}; group_members_next(g, &it);) {
+        struct hf_slice id = group_text(&it.m.id);
+        struct subscribed s;
+        struct hf_reader in;
+
+        /* A consumer's metadata begins with an i16 version and an array of topics, the same for all its protocols. */
+        if (!g->is_consumer) {
+            in = hf_reader(group_extra_get(g, GROUP_PROTOCOLS, id));
+            (void)hf_read_slice(&in);
+            in = hf_reader(hf_read_slice(&in));
+            (void)hf_read_u16(&in);
+            for (uint32_t n = __builtin_bswap32(hf_read_u32(&in)); n > 0 && !in.failed; n--)
+                cb(data, hf_read_bytes(&in, __builtin_bswap16(hf_read_u16(&in))), false);
+            are_known = are_known && !in.failed;
+        }
+        for (in = hf_reader(group_extra_get(g, GROUP_SUBSCRIPTION, id)); subscription_next(&in, &s);)
+            cb(data, s.topic, s.kind & HF_BEAT_DENIED);
+    }
+    return are_known;
 }

@@ -117,8 +117,8 @@ static void report(struct hf_lags *l)
         samples[i] = (struct hf_sample){first[i]->name, first[i]->lag};
     }
     hf_stats_set_series(stats, "consumer_group_lag", "group",
-                        "Sum of the distances from the committed offsets of a group to the end offsets; leader only",
-                        samples, n);
+                        "Offsets that a group has not committed, in all partitions of its topics; leader only", samples,
+                        n);
     for (uint32_t i = 0; i < n; i++) {
         hf_heap_insert(&l->groups, &by_lag, first[i]);
         samples[i].value = first[i]->members;

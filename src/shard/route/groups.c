@@ -6,6 +6,7 @@
  * with the collected offsets. */
 #include <stdckdint.h>
 
+#include "acl/caller.h"
 #include "base/mem.h"
 #include "group/group.h"
 #include "group/ops.h"
@@ -68,6 +69,14 @@ static void take_result(struct group_job *job, struct hf_dispatch_req *req)
 
 /* ---- lags ---------------------------------------------------------------------------------------- */
 
+/* _group-commits does not know the user (group_partitions_visit). */
+static bool is_hidden(const struct group_job *job, struct hf_slice topic, int64_t offset)
+{
+    const struct hf_rights_user *user = job->route->first->user;
+
+    return offset < 0 && user != NULL && (user->acl == NULL || !hf_acl_may_read_topic(user->acl, topic));
+}
+
 /* Calls cb for each offset of a hole. Returns false if they are unknown, or cb has returned false. */
 static bool visit_offsets(const struct group_job *job, const struct hole *h,
                           bool (*cb)(void *data, struct hf_slice topic, int64_t partition, int64_t offset), void *data)
@@ -88,7 +97,7 @@ static bool visit_offsets(const struct group_job *job, const struct hole *h,
         topic = hf_take_bulk(&in);
         partition = hf_take_int(&in);
         offset = hf_take_int(&in);
-        if (in.failed || !cb(data, topic, partition, offset))
+        if (in.failed || (!is_hidden(job, topic, offset) && !cb(data, topic, partition, offset)))
             return false;
     }
     return !in.failed;
@@ -150,7 +159,7 @@ static void collect_ends(struct group_job *job)
     for (size_t i = 0; i < n; i++)
         (void)visit_offsets(job, &holes[i], add_topic, &topics);
     if (topics.len == 0) {
-        finish(job);
+        fill_holes(job, &(struct hf_ranges){0});
         return;
     }
     job->query =

@@ -77,22 +77,29 @@ static int run_list(struct call *c)
     return code == HF_TOOL_OK ? print_table(table_of(c, columns, r->replies[0])) : code;
 }
 
-/* The replies are the group and its offsets. */
-static int ask_group(struct call *c)
+/* The replies are the group and its offsets. `wants_all` adds the partitions without a commit. */
+static int ask_group(struct call *c, bool wants_all)
 {
     struct topics_request *r = &c->request;
+    const char *topic = c->operands[2];
     int code;
 
     topics_add(&r->words, "sss", "HF.GROUP", "DESCRIBE", c->operands[1]);
     topics_end_command(r);
-    topics_add(&r->words, c->operands[2] ? "ssss" : "sss", "HF.GROUP", "OFFSETS", c->operands[1], c->operands[2]);
-    code = topics_send(r, TOPICS_REPEATABLE);
+    topics_add(&r->words, topic ? "ssss" : "sss", "HF.GROUP", "OFFSETS", c->operands[1], topic);
+    if (wants_all)
+        topics_add(&r->words, topic ? "s" : "ss", topic ? "ALL" : "*", "ALL");
+    code = topics_send(r, TOPICS_REPEATABLE | TOPICS_KEEPS_ERRORS);
+    if (code == HF_TOOL_OK && wants_all && hf_tool_is_error(r->replies[1], "ERR"))
+        return ask_group(c, false); /* release 0.6.0 lacks the option */
+    for (size_t i = 0; i < 2 && code == HF_TOOL_OK; i++)
+        code = topics_check(r->replies[i]);
     return code == HF_TOOL_OK && hf_tool_count(r->replies[0]) == 0 ? fail_absent(c) : code;
 }
 
 static int run_lag(struct call *c)
 {
-    int code = ask_group(c);
+    int code = ask_group(c, true);
 
     return code == HF_TOOL_OK ? print_table(table_of(c, offset_columns, c->request.replies[1])) : code;
 }
@@ -135,7 +142,7 @@ static int run_describe(struct call *c)
     struct topics_table members = {.tool = r->tool, .columns = of_member}, offsets;
     struct hf_buf out = {0};
     const redisReply *list;
-    int code = ask_group(c);
+    int code = ask_group(c, true);
 
     if (code != HF_TOOL_OK)
         return code;
@@ -322,7 +329,7 @@ static int reset(struct call *c)
     int code = c->target == TO_TIME ? reset_to_time(c) : reset_to_offset(c);
 
     if (code == HF_TOOL_OK)
-        code = ask_group(c);
+        code = ask_group(c, false);
     if (code != HF_TOOL_OK)
         return code;
     for (size_t i = 0; i < hf_tool_count(c->request.replies[1]); i++)

@@ -87,8 +87,9 @@ void topics_cell(struct topics_table *t, const redisReply *value)
 static const redisReply *known_field(const redisReply *map, const char *name)
 {
     const redisReply *value = hf_tool_field(map, name);
+    bool is_position = strcmp(name, "lag") == 0 || strcmp(name, "end") == 0 || strcmp(name, "offset") == 0;
 
-    return topics_int(value) < 0 && (strcmp(name, "lag") == 0 || strcmp(name, "end") == 0) ? NULL : value;
+    return is_position && topics_int(value) < 0 ? NULL : value;
 }
 
 void topics_cell_field(struct topics_table *t, const redisReply *map, const char *name)

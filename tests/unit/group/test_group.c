@@ -366,6 +366,18 @@ START_TEST(test_offsets_do_not_apply_to_a_new_topic_of_the_same_name)
 }
 END_TEST
 
+START_TEST(test_partitions_without_a_commit_count_from_level_9)
+{
+    ASK("OK", "HF.TOPIC CREATE two PARTITIONS 2");
+    ask("HF.PRODUCE two PARTITION 1 VALUE v");
+    ASK("OK", "HF.GROUP COMMIT g two 0 0");
+    ask("_level 8");
+    ASK("[[name g state Empty members 0 lag 0]]", "HF.GROUP LIST");
+    ask("_level 9");
+    ASK("[[name g state Empty members 0 lag 1]]", "HF.GROUP LIST");
+}
+END_TEST
+
 START_TEST(test_offsets_expire_a_week_after_the_last_use)
 {
     form("''", "''");
@@ -571,6 +583,7 @@ int main(void)
     tcase_add_test(tc, test_a_thousand_members);
     tcase_add_test(tc, test_only_members_commit_for_a_group_that_has_some);
     tcase_add_test(tc, test_offsets_do_not_apply_to_a_new_topic_of_the_same_name);
+    tcase_add_test(tc, test_partitions_without_a_commit_count_from_level_9);
     tcase_add_test(tc, test_offsets_expire_a_week_after_the_last_use);
     tcase_add_test(tc, test_resets_stay_within_the_partition);
     tcase_add_test(tc, test_a_scan_lists_each_group_once);

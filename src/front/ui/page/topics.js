@@ -1,7 +1,6 @@
 /* Topics and consumer groups: the lists of both, one topic with its records, or one group with its lag. The address
  * selects which. */
 import { h, reveal, show, table } from './dom.js';
-import { read_groups } from './lag.js';
 import { links_to_console, put_text, take_text } from './link.js';
 import { address_of_topic, show_records } from './records.js';
 import { refusals } from './refusal.js';
@@ -25,8 +24,10 @@ const list_of = (reply) => (Array.isArray(reply) ? reply : []);
 const name_of = (name) => shown(name, { chars: 120, is_name: true });
 const link_to_topic = (name, more) => h('a', { class: 'key', href: address_of_topic(name, more) }, name_of(name));
 const counted = (title, field) => ({ title, class: 'number', cell: (row) => count(number(row[field])) });
-const lag_text = (lag) => (Number.isNaN(lag) ? 'unknown' : count(lag));
-const LAG = { title: 'Lag', class: 'number', cell: (row) => lag_text(row.lag) };
+/* The server reports -1 without a commit, and for a partition whose shard is unreachable. */
+const known = (title, field) => ({ title, class: 'number', cell: (row) => or_else(row[field], '–') });
+const or_else = (reply, text) => (number(reply) >= 0 ? count(number(reply)) : text);
+const LAG = { title: 'Lag', class: 'number', cell: (row) => or_else(row.lag, 'unknown') };
 const BYTES = { title: 'Size', class: 'number', cell: (row) => size(number(row.bytes)) };
 
 function link_to_group(name) {
@@ -103,7 +104,6 @@ async function lists() {
         names.map((name) => ['HF.TOPIC', 'DESCRIBE', name]),
     );
     const rows = names.map((name, i) => ({ ...fields(details[i]), name }));
-    const lags = await read_groups(groups.map((g) => g.name));
     const none = (reply, text) => (error_of(reply) ? 'Not known.' : match ? 'None matches.' : text);
 
     return {
@@ -113,7 +113,7 @@ async function lists() {
                 table(
                     'Consumer groups',
                     GROUPS,
-                    groups.map((g, i) => ({ ...g, lag: lags[i].lag })),
+                    groups,
                     (g) => JSON.stringify(g.name),
                     none(all_groups, 'There are no groups.'),
                 ),
@@ -202,20 +202,24 @@ const MEMBERS = [
 const OFFSETS = [
     {
         title: 'Topic',
-        cell: (o) => link_to_topic(o.topic, { partition: o.partition ?? 0, from: number(o.offset ?? 0) }),
+        cell: (o) => link_to_topic(o.topic, { partition: o.partition, from: Math.max(0, number(o.offset)) }),
     },
     counted('Partition', 'partition'),
-    counted('Offset', 'offset'),
-    counted('End offset', 'end'),
+    known('Offset', 'offset'),
+    known('End offset', 'end'),
     LAG,
-    { title: 'Committed', class: 'when', cell: (o) => ('time' in o ? moment(number(o.time)) : '–') },
+    { title: 'Committed', class: 'when', cell: (o) => (number(o.time) >= 0 ? moment(number(o.time)) : '–') },
 ];
 
 async function one_group(name) {
-    const [{ replies, group, partitions, lag }] = await read_groups([name]);
+    const replies = await read(0, [
+        ['HF.GROUP', 'DESCRIBE', name],
+        ['HF.GROUP', 'OFFSETS', name, '*', 'ALL'],
+    ]);
 
     if (replies.some(error_of)) return { top: [heading('Group', name), refusals(replies)] };
     if (replies[0] === null) return { top: [heading('Group', name), h('p', null, 'There is no such group.')] };
+    const [group, partitions] = [fields(replies[0]), replies[1].map(fields)];
     const [members, paged_members] = page_of(group.members.map(fields), 'members');
     const [offsets, paged_offsets] = page_of(partitions, 'offsets');
     const reset = ['HF.GROUP', 'RESET', name, offsets[0]?.topic ?? '<topic>', 'END'];
@@ -225,12 +229,12 @@ async function one_group(name) {
             heading('Group', name),
             facts([
                 ['State', group.state],
-                ['Lag', lag_text(lag)],
+                ['Lag', or_else(group.lag, 'unknown')],
                 ['Generation', group.generation],
                 ['Assignor', group.protocol ? shown(group.protocol) : '–'],
             ]),
             paged_offsets(table('Offsets', OFFSETS, offsets, (o) => `${o.topic} ${o.partition}`, 'No offsets.')),
-            partitions.some((p) => !('time' in p)) &&
+            partitions.some((p) => number(p.time) < 0) &&
                 h('p', { class: 'note' }, 'The lag of a partition without a commit is counted from its first offset.'),
             paged_members(table('Members', MEMBERS, members, (m) => JSON.stringify(m.id), 'None.')),
             await links_to_console([
