@@ -46,6 +46,15 @@ def test_zones_and_lag_are_shown():
         wait_for("no lag", lambda: lag(west, east, "entries") == lag(west, east, "seconds") == 0)
         assert "holdfast_member_lag_entries{" not in east.http("/metrics")[1]
 
+        # The next leader has never heard from the dead member, and counts only from its election.
+        before = int(west.info("raft")["raft_last_index"])
+        west.call("HF.TRANSFER", east.name)
+        wait_for("the next leader", lambda: c.leader() is east)
+        east.call("SET", "k", "v")
+        line = east.info("members")[f"member{dead.number}"]
+        lags = lag(east, dead, "entries"), east.members()[dead.name]["lag"], int(re.search(r",lag=(\d+)", line)[1])
+        assert 1 <= min(lags) and max(lags) <= int(east.info("raft")["raft_last_index"]) - before + 1, lags
+
 
 if __name__ == "__main__":
     run_tests([v for k, v in sorted(globals().items()) if k.startswith("test_")])

@@ -47,8 +47,7 @@ static void put_lags(const struct hf_node_status *st, struct hf_buf *out)
                        "# TYPE holdfast_member_lag_entries gauge\n");
     for (m = st->peers; m < end; m++)
         if (strcmp(m->role, "spare") != 0)
-            hf_buf_printf(out, "holdfast_member_lag_entries{member=\"%s\"} %" PRIu64 "\n", m->name,
-                          st->last_index > m->match_index ? st->last_index - m->match_index : 0);
+            hf_buf_printf(out, "holdfast_member_lag_entries{member=\"%s\"} %" PRIu64 "\n", m->name, m->lag_entries);
     hf_buf_printf(out, "# HELP holdfast_member_lag_seconds Age of the oldest entry that a member has not acknowledged\n"
                        "# TYPE holdfast_member_lag_seconds gauge\n");
     for (m = st->peers; m < end; m++)

@@ -496,7 +496,7 @@ static void put_members(struct info *info)
                       peer->client_address, peer->is_connected, peer->level);
         if (is_leader)
             hf_buf_printf(&info->text, ",match_index=%" PRIu64 ",lag=%" PRIu64 ",lag_ms=%" PRIu64, peer->match_index,
-                          st->last_index > peer->match_index ? st->last_index - peer->match_index : 0, peer->lag_ms);
+                          peer->lag_entries, peer->lag_ms);
         if (peer->is_spare)
             hf_buf_printf(&info->text, ",spare=1");
         if (peer->sqlite_version != 0)

@@ -67,7 +67,7 @@ static void put_member(struct hf_reply *out, const struct hf_node_status *status
     put_word(out, "client-address", member->client_address);
     put_flag(out, "connected", member->is_connected);
     put_number(out, "match-index", is_self || is_leader, match);
-    put_number(out, "lag", is_leader, status->last_index > match ? status->last_index - match : 0);
+    put_number(out, "lag", is_leader, member->lag_entries);
     put_number(out, "level", member->level != 0, member->level);
     put_word(out, "zone", member->zone);
     put_flag(out, "zone-critical", *member->zone && strcmp(member->zone, status->critical_zone) == 0);
@@ -327,10 +327,12 @@ static const struct hf_command member_subcommands[] = {
         .flags = HF_CMD_LOCAL | HF_CMD_LOADING | HF_CMD_ADMIN | HF_CMD_OF_NODE,
         .local = local_member_list,
         .doc = {.group = HF_GROUP_HOLDFAST,
-                .summary = "Returns a map for each member of the cluster, as this node knows it: id, name, role "
-                           "(voter, learner), leader, self, address (peers), client-address, connected, match-index "
-                           "and lag in log entries (nil where only the leader knows), level (nil until heard), "
-                           "zone, zone-critical (the loss of that zone would cost the majority), lag-ms, spare.",
+                .summary =
+                    "Returns a map for each member of the cluster, as this node knows it: id, name, role "
+                    "(voter, learner), leader, self, address (peers), client-address, connected, match-index "
+                    "and lag in log entries (nil where only the leader knows; since the election for a member that "
+                    "the leader has never reached), level (nil until heard), "
+                    "zone, zone-critical (the loss of that zone would cost the majority), lag-ms, spare.",
                 .since = "0.1.0",
                 .complexity = "O(N) for N members",
                 .args = ""},

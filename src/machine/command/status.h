@@ -24,6 +24,7 @@ struct hf_node_peer_status {
     uint32_t sqlite_version;  /* likewise; 3040001 is 3.40.1 */
     bool is_spare;            /* a learner that may replace a dead voter */
     const char *zone;         /* "" = none, or unknown */
+    uint64_t lag_entries;     /* on the leader; counted from the election if it has been absent since */
     uint64_t lag_ms;          /* on the leader: the age of the oldest entry that it has not acknowledged */
 };
 /* A state copy that this node is sending or receiving. */

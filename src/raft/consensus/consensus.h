@@ -289,6 +289,7 @@ struct hf_consensus_member {
     bool is_spare;                 /* a learner that may replace a dead voter */
     bool is_connected;
     uint64_t match_index; /* known on the leader only, otherwise 0 */
+    uint64_t lag_entries; /* likewise. It counts from the election if the member has been absent since */
     uint64_t lag_ms;      /* likewise: the age of the oldest entry that it has not acknowledged */
     uint64_t silence_ms;  /* UINT64_MAX = never heard from */
     char name[HF_NODE_NAME_BYTES];

@@ -267,6 +267,7 @@ void hf_consensus_prefer(struct hf_consensus *c);
 /* lag.c */
 void hf_consensus_note_append(struct hf_consensus *c, uint64_t index);
 uint64_t hf_consensus_lag_ms(const struct hf_consensus *c, uint64_t id);
+uint64_t hf_consensus_lag_entries(const struct hf_consensus *c, const struct hf_consensus_member *m);
 
 /* trace.c */
 void hf_consensus_trace(struct hf_consensus *c, struct hf_log_entry *const *entries, uint32_t n);

@@ -1,4 +1,4 @@
-/* lag.c: on the leader, the age of the oldest entry that a member has not acknowledged.
+/* lag.c: on the leader, the number and the age of the entries that a member has not acknowledged.
  *
  * The leader keeps the times at which it appended some of its entries. When the table is full, the sample whose loss
  * causes the smallest relative error is dropped, so the table covers the whole term. */
@@ -53,4 +53,18 @@ uint64_t hf_consensus_lag_ms(const struct hf_consensus *c, uint64_t id)
     while (at + 1 < s->n && s->items[at + 1].index <= match + 1)
         at++;
     return hf_consensus_now(c) - s->items[at].ms;
+}
+
+/* A leader knows nothing about the log of a member that has been absent since its election. It then counts from its
+ * last entry at that time, so the result is at least 1. */
+uint64_t hf_consensus_lag_entries(const struct hf_consensus *c, const struct hf_consensus_member *m)
+{
+    const struct hf_lag_samples *s = &c->appended;
+    uint64_t next = hf_journal_next_index(c->journal);
+
+    if (!hf_consensus_is_leader(c) || m->match_index + 1 >= next)
+        return 0;
+    if (m->match_index == 0 && !m->is_connected && s->term == raft_current_term(&c->raft) && s->n != 0)
+        return next - s->items[0].index;
+    return next - 1 - m->match_index;
 }

@@ -173,6 +173,7 @@ void hf_consensus_status(const struct hf_consensus *c, struct hf_consensus_statu
         m->silence_ms = hf_peers_silence_ms(c->peers, s->id);
         if (hf_consensus_is_leader(c) && raft_match_index(&c->raft, s->id, &match) == 0)
             m->match_index = match;
+        m->lag_entries = hf_consensus_lag_entries(c, m);
         m->lag_ms = hf_consensus_lag_ms(c, s->id);
     }
 }

@@ -91,6 +91,7 @@ static void fill_members(const struct hf_replica *node, struct status_block *b)
                                          .sqlite_version = hf_tables_sqlite_version(node->tables, m->id),
                                          .is_spare = m->is_spare,
                                          .zone = m->zone,
+                                         .lag_entries = m->lag_entries,
                                          .lag_ms = m->lag_ms,
                                          .is_connected = m->is_connected,
                                          .match_index = m->match_index,

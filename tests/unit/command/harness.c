@@ -333,6 +333,7 @@ void harness_open_in(struct harness *h, uint64_t realm)
                                                .role = "voter",
                                                .is_connected = true,
                                                .match_index = 41,
+                                               .lag_entries = 1,
                                                .last_contact_ms = 1500,
                                                .name = "2",
                                                .zone = "",

@@ -13,8 +13,6 @@ let parts;
 
 const yes = (value) => value === true || value === 1;
 const or_unknown = (value) => (value === null || value === undefined ? '–' : count(number(value)));
-/* A leader knows nothing about the log of a member that has been absent since its election. */
-const lag_of = (m) => (yes(m.connected) || number(m['match-index']) > 0 ? m.lag : null);
 /* The server's role "spare" denotes a reservation. */
 const role_of = (m) => (yes(m.spare) ? 'spare' : m.role === 'spare' ? 'pending' : m.role);
 
@@ -27,7 +25,7 @@ const MEMBERS = [
     },
     { title: 'Zone', cell: (m) => m.zone || '–' },
     { title: 'Connected', cell: (m) => (yes(m.self) || yes(m.connected) ? 'yes' : h('span', { class: 'bad' }, 'no')) },
-    { title: 'Lag (entries)', class: 'number', cell: (m) => or_unknown(lag_of(m)) },
+    { title: 'Lag (entries)', class: 'number', cell: (m) => or_unknown(m.lag) },
     { title: 'Client address', cell: (m) => m['client-address'] || '–' },
     { title: 'Peer address', cell: (m) => m.address },
     { title: 'Feature level', class: 'number', cell: (m) => or_unknown(m.level) },
