@@ -2,6 +2,7 @@
 """holdfast rebalance, holdfast shard, and holdfast status with several shards, on real nodes.
 Run: HOLDFASTD=build/holdfastd tests/cluster/test_shards_rebalance.py [part of a test's name ...]"""
 import collections
+import concurrent.futures
 import json
 import os
 import re
@@ -10,6 +11,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from harness import PATIENCE, Cluster, Load, at, free_ports, run_tests, tool, wait_for  # noqa: E402
+from replies import checked_pipeline  # noqa: E402
 from shards import Machines, slot_of  # noqa: E402
 from tool_runs import refuse, running, succeed  # noqa: E402
 
@@ -100,6 +102,19 @@ def check_interrupted_split(c, s):
     refuse("cannot be merged", "rebalance", "--shards", 1, *s)
 
 
+def check_reads_of_a_follower(c, shard):
+    follower = c.named(next(node["name"] for node in shard["nodes"] if node["name"] != shard["leader"]))
+    conn, reads = follower.conn(), [("GET", c.key_in(shard["id"]))] * 100
+
+    def rate():
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            listing = pool.submit(succeed, "shard", "list", "--json", *at(follower))
+            while not listing.done():
+                checked_pipeline(conn, reads)
+        return json.loads(listing.result())["shards"][shard["id"]]["reads_per_second"] or 0
+    wait_for("the follower's reads in the rate", lambda: rate() >= 100)
+
+
 def check_view(c):
     s = at(c.named("b-1"))
     now = c.listing()
@@ -109,6 +124,7 @@ def check_view(c):
     for shard, listed in zip(status["shards"], now["shards"]):
         assert shard["healthy"] and shard["keys"] > 0 and shard["writes_per_second"] is not None, shard
         assert {node["name"] for node in shard["status"]["nodes"]} == {node["name"] for node in listed["nodes"]}, shard
+    check_reads_of_a_follower(c, now["shards"][1])
     text = succeed("status", *s)
     assert "shard 1\n" in text and "8192-16383" in text, text
     found = json.loads(succeed("shard", "find", c.key_in(1), "--json", *s))

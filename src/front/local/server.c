@@ -637,7 +637,8 @@ const struct hf_command hf_commands_server[] = {
         .flags = HF_CMD_READ | HF_CMD_NOGATE | HF_CMD_LOADING | HF_CMD_TENANT,
         .read = hf_read_info,
         .doc = {.group = HF_GROUP_SERVER,
-                .summary = "Describes this node: server, clients, memory, replication, raft and more.",
+                .summary = "Describes this node: server, clients, memory, replication, raft and more. "
+                           "total_state_reads counts the reads that it has served.",
                 .since = "1.0.0",
                 .complexity = "O(1)",
                 .args = "[section:string...]"},

@@ -30,7 +30,8 @@ static const struct hf_command subcommands[] = {
      DOC("O(N) for N nodes", "",
          "Returns a map: version, operator (the owner of the lock), split (the one in progress), shards (each with its "
          "slots, state, size and nodes) and idle (the nodes without a shard). A shard that does not reply within 2 "
-         "seconds is listed as unreachable.")},
+         "seconds is listed as unreachable. A node has heard = 1 if its leader, or another member of an unreachable "
+         "shard, is connected to it. reads counts the reads since the start of a node, or of a shard's leader.")},
     {SUBCOMMAND("map", 2),
      HF_DOC(HF_GROUP_HOLDFAST, "0.5.0", "O(N) for N nodes", "",
             "Returns the newest map that this node knows, in an internal format for holdfast recover, or null.")},

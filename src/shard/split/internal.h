@@ -61,6 +61,7 @@ struct survey_member {
     uint32_t level;     /* of its release; 0 = unknown */
     int64_t free_bytes; /* -1 = unknown */
     uint64_t copy_done, copy_bytes;
+    uint64_t reads; /* since its start; 0 = none, or unknown */
 };
 
 /* A shard as its leader sees it. The members are those of the applied configuration. */

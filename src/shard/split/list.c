@@ -70,7 +70,7 @@ static void put_node(struct hf_reply *out, const struct hf_map *map, uint32_t sh
     for (uint32_t i = 0; i < v->n_members; i++)
         if (v->members[i].node.id == node->id)
             m = &v->members[i];
-    hf_reply_map(out, 15);
+    hf_reply_map(out, 16);
     put_text(out, "name", node->name);
     put_number(out, "number", node->id != 0 ? hf_node_number(shard, node->id) : 0);
     put_text(out, "machine", node->machine);
@@ -91,6 +91,7 @@ static void put_node(struct hf_reply *out, const struct hf_map *map, uint32_t sh
     put_number(out, "copy-bytes", m->copy_bytes);
     put_number(out, "must-vote", (m->flags & MEMBER_MUST_VOTE) != 0);
     put_number(out, "heard", (m->flags & (MEMBER_CONNECTED | MEMBER_HEARD)) != 0);
+    put_number(out, "reads", m->reads);
 }
 
 static const char *state_of(const struct view *view, const struct hf_map *map, uint32_t id)

@@ -80,6 +80,7 @@ static void reply(struct hf_splitter *s, const struct question *q)
     hf_buf_put_u64(&message, copy.total_bytes);
     hf_buf_put_slice(&message, hf_slice_str(status->machine));
     hf_buf_put_slice(&message, hf_slice_str(status->zone));
+    hf_buf_put_u64(&message, hf_counter_get(s->reads));
     hf_free(status);
     (void)tell(s, q->from, &message);
 }

@@ -107,6 +107,8 @@ static void encode(const struct survey *v, struct hf_reply *reply)
     hf_buf_put_slice(&out, v->idle);
     hf_buf_put_u64(&out, v->topics_bytes);
     hf_buf_put_slice(&out, v->idle_topics);
+    for (uint32_t i = 0; i < v->n_members; i++)
+        hf_buf_put_u64(&out, v->members[i].reads);
     hf_reply_bulk(reply, hf_buf_slice(&out));
     hf_buf_free(&out);
 }
@@ -135,6 +137,8 @@ bool survey_decode(struct hf_slice reply, struct survey *out)
     out->idle = hf_read_slice(&in);
     out->topics_bytes = hf_read_u64(&in);
     out->idle_topics = hf_read_slice(&in);
+    for (uint32_t i = 0; i < out->n_members && hf_reader_left(&in) != 0; i++) /* release 0.6.0 does not send them */
+        out->members[i].reads = hf_read_u64(&in);
     return !in.failed;
 }
 
@@ -376,6 +380,7 @@ static void take_reply(struct poll *p, uint32_t i, struct hf_reader *in)
     m.copy_bytes = hf_read_u64(in);
     hf_map_step_read_text(in, m.node.machine, sizeof m.node.machine);
     hf_map_step_read_text(in, m.node.zone, sizeof m.node.zone);
+    m.reads = hf_reader_left(in) != 0 ? hf_read_u64(in) : 0; /* release 0.6.0 does not send it */
     if (!in->failed)
         p->survey.members[i] = m;
     p->awaited &= ~(1u << i);

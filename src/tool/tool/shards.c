@@ -70,7 +70,8 @@ static void read_node(struct hf_listing *l, const redisReply *row, uint32_t shar
                                .level = (uint32_t)hf_tool_uint(row, "level"),
                                .free_bytes = has_free_bytes ? (int64_t)bytes_of(row, "free-bytes") : -1,
                                .copy_done = bytes_of(row, "copy-done"),
-                               .copy_bytes = bytes_of(row, "copy-bytes")};
+                               .copy_bytes = bytes_of(row, "copy-bytes"),
+                               .reads = hf_tool_uint(row, "reads")};
     const struct hf_listed_node *known;
 
     if (shard != HF_SHARD_NONE)
@@ -193,11 +194,25 @@ static bool has_rates(const struct hf_shard_view *v, uint32_t k)
            now->reads >= before->reads;
 }
 
+/* Every member serves reads. A follower counts if it has reported them both times. */
+static uint64_t reads_between(const struct hf_listing *before, const struct hf_listing *now, uint32_t shard)
+{
+    uint64_t sum = now->shards[shard].reads - before->shards[shard].reads;
+
+    for (const struct hf_listed_node *n = now->nodes; n < now->nodes + now->n_nodes; n++) {
+        const struct hf_listed_node *old = n->shard == shard ? hf_listing_find(before, n->name) : NULL;
+
+        if (old && old->reads != 0 && n->reads > old->reads && strcmp(n->name, now->shards[shard].leader) != 0)
+            sum += n->reads - old->reads;
+    }
+    return sum;
+}
+
 static uint64_t rate_of(const struct hf_shard_view *v, uint32_t k, bool of_writes)
 {
     const struct hf_listed_shard *now = &v->now->shards[k], *before = &v->before->shards[k];
 
-    return (of_writes ? now->writes - before->writes : now->reads - before->reads) * 1000 / v->interval_ms;
+    return (of_writes ? now->writes - before->writes : reads_between(v->before, v->now, k)) * 1000 / v->interval_ms;
 }
 
 /* ---- text ---------------------------------------------------------------------------------------------- */

@@ -27,6 +27,7 @@ struct hf_listed_node {
     uint32_t level;
     int64_t free_bytes; /* -1 = unknown */
     uint64_t copy_done, copy_bytes;
+    uint64_t reads; /* since its start; 0 = none, or unknown */
 };
 
 struct hf_listed_shard {
