@@ -3,6 +3,7 @@
 Run: HOLDFASTD=build/holdfastd [MINIO=path] tests/cluster/test_bases.py [part of a test's name ...]"""
 import json
 import os
+import re
 import time
 
 import tiers
@@ -27,6 +28,25 @@ def test_retention_keeps_the_last_base_before_the_horizon():
         node.stop()
         store.run("archive", "verify", store.url)
         assert store.restored("--index", index) == digest
+
+
+def test_the_range_of_a_new_archive_is_not_reversed():
+    """The first base is taken after the last upload of the log, and the survey that follows it reads its time."""
+    with Directory() as store, Cluster(1, extra=store.node_options) as c:
+        node = c.leader()
+        node.call("SET", "k", "v")
+        node.call("CONFIG", "SET", "archive-interval", 3600000)
+        node.call("CONFIG", "SET", "archive", store.url)
+
+        def has_bases(n):
+            now = status(node)
+            assert now["oldest-ms"] <= now["newest-ms"] or now["newest-index"] == 0, now
+            return node.counter("archive_bases_total") >= n and now["newest-index"] != 0
+        wait_for("the first base", lambda: has_bases(1))
+        node.call("HF.ARCHIVE", "BASE")
+        wait_for("the next base, which follows the survey", lambda: has_bases(2))
+        first, last = re.search(r"restorable from (\S+) to (\S+)", tool("status", *at(node))[1]).groups()
+        assert first <= last
 
 
 def test_a_lost_log_object_causes_a_new_base():

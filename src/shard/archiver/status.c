@@ -96,19 +96,23 @@ void archiver_own_status(struct hf_archiver *a, struct hf_archiver_status *out)
 void hf_archiver_status(struct hf_archiver *a, struct hf_archiver_status *out)
 {
     const struct hf_archiver_summary *s = &a->summary;
+    struct hf_archiver_progress *p = &out->progress;
 
     archiver_own_status(a, out);
-    if (!*a->policy.url || !archiver_has_shards(a))
-        return;
-    out->summary = s;
-    out->progress.newest_index = s->point_index;
-    out->progress.newest_ms = s->complete_ms;
-    out->progress.oldest_ms = s->oldest_ms;
-    out->progress.bases_requested = s->bases_requested;
-    out->progress.bases_ended = s->bases_ended;
-    out->has_diverged |= strstr(s->error, HF_ARCHIVER_DIVERGED) != NULL;
-    if (!*out->error)
-        memcpy(out->error, s->error, sizeof out->error);
+    if (*a->policy.url && archiver_has_shards(a)) {
+        out->summary = s;
+        p->newest_index = s->point_index;
+        p->newest_ms = s->complete_ms;
+        p->oldest_ms = s->oldest_ms;
+        p->bases_requested = s->bases_requested;
+        p->bases_ended = s->bases_ended;
+        out->has_diverged |= strstr(s->error, HF_ARCHIVER_DIVERGED) != NULL;
+        if (!*out->error)
+            memcpy(out->error, s->error, sizeof out->error);
+    }
+    /* The time of a base is only an upper bound, and can be later than the last upload of the log. */
+    if (p->newest_index != 0 && p->oldest_ms > p->newest_ms)
+        p->oldest_ms = p->newest_ms;
 }
 
 void hf_archiver_format_shard(const struct hf_archiver_shard *shard, struct hf_buf *out)
