@@ -1,5 +1,6 @@
 /* The choice of an SQL database, which the address of a view contains. */
-import { h } from './dom.js';
+import { h, show } from './dom.js';
+import { show_current } from './refusal.js';
 import { fields } from './reply.js';
 import { permitted, run, tenant } from './server.js';
 
@@ -12,6 +13,7 @@ export const in_database = (name, command, ...words) => [
     ...words,
 ];
 export const query_of = (name) => new URLSearchParams(name === DEFAULT ? {} : { database: name });
+export const database_of = (query) => query.get('database') || DEFAULT;
 
 /* There can be too many databases for a list, and a user may lack the permission to list them. The name is therefore
  * typed, and the first names that begin with it are suggested. */
@@ -58,6 +60,40 @@ export function build_selector(view, on_choice) {
         ),
         put(name) {
             input.value = name === DEFAULT ? '' : name;
+        },
+    };
+}
+
+/* Returns a view of the database that its address selects. contents(query, form) resolves to its children, and may hide
+ * or show the form of the selector. */
+export function view_of_database({ name, title, contents, hides_selector = false }) {
+    let query = new URLSearchParams();
+    let selector, parent;
+
+    return {
+        name,
+        title,
+        every_ms: 5000,
+
+        build(section) {
+            selector = build_selector(name, (chosen) => {
+                if (chosen !== database_of(query)) location.hash = `#/${name}?${query_of(chosen)}`;
+            });
+            selector.form.hidden ||= hides_selector;
+            parent = h('div', { class: 'load' });
+            section.append(selector.form, parent);
+        },
+
+        open(wanted) {
+            query = wanted;
+            selector.put(database_of(query));
+            show(parent);
+        },
+
+        refresh() {
+            const asked = query;
+
+            return show_current(parent, contents(asked, selector.form), () => asked === query);
         },
     };
 }

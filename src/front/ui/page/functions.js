@@ -1,8 +1,8 @@
 /* The functions of an SQL database with their figures, and the versions of its code. The address selects the database,
  * a page of versions, and a version whose source is shown. */
-import { build_selector, DEFAULT, in_database, query_of } from './database.js';
-import { h, show, table } from './dom.js';
-import { refusals, show_current } from './refusal.js';
+import { database_of, DEFAULT, in_database, view_of_database } from './database.js';
+import { h, table } from './dom.js';
+import { refusals } from './refusal.js';
 import { cut_of, error_of, fields, number, text_in } from './reply.js';
 import { run } from './server.js';
 import { count, duration, microseconds, moment, shown, size } from './text.js';
@@ -15,10 +15,6 @@ const VERSIONS = `${VERSION} WHERE version <= ? ORDER BY version DESC LIMIT ${PA
 const SOURCE = 'SELECT source FROM hf_code WHERE version = ?';
 const FIGURES = ['calls', 'refusals', 'errors', 'time-us'];
 
-let parts;
-let query = new URLSearchParams();
-
-const database_of = (wanted) => wanted.get('database') || DEFAULT;
 const rows_of = (reply) => (error_of(reply) ? [] : (fields(reply).rows ?? []));
 const note = (...text) => h('p', { class: 'note' }, text);
 
@@ -195,30 +191,4 @@ async function contents(wanted) {
     ];
 }
 
-export const functions = {
-    name: 'functions',
-    title: 'Functions',
-    every_ms: 5000,
-
-    build(section) {
-        parts = {
-            selector: build_selector('functions', (name) => {
-                if (name !== database_of(query)) location.hash = `#/functions?${query_of(name)}`;
-            }),
-            contents: h('div', { class: 'load' }),
-        };
-        section.append(parts.selector.form, parts.contents);
-    },
-
-    open(wanted) {
-        query = wanted;
-        parts.selector.put(database_of(query));
-        show(parts.contents);
-    },
-
-    refresh() {
-        const asked = query;
-
-        return show_current(parts.contents, contents(asked), () => asked === query);
-    },
-};
+export const functions = view_of_database({ name: 'functions', title: 'Functions', contents });

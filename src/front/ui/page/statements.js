@@ -1,8 +1,8 @@
 /* The SQL statements that take the most time, those that are running, and the holders of the writers. HF.TOP has them
  * for all nodes and databases. A user who may not run it gets SQL.STATS of one database. */
-import { build_selector, DEFAULT, in_database, query_of } from './database.js';
-import { h, show, table } from './dom.js';
-import { refusals, show_current } from './refusal.js';
+import { database_of, in_database, view_of_database } from './database.js';
+import { h, table } from './dom.js';
+import { refusals } from './refusal.js';
 import { error_of, fields, number } from './reply.js';
 import { permitted, run, tenant } from './server.js';
 import { count, duration, microseconds, shown } from './text.js';
@@ -11,10 +11,6 @@ import { ask_nodes } from './top.js';
 const SHOWN = 50;
 const FIGURES = ['calls', 'time-us', 'wait-us', 'rows', 'errors'];
 
-let parts;
-let query = new URLSearchParams();
-
-const database_of = (wanted) => wanted.get('database') || DEFAULT;
 const figure = (title, cell) => ({ title, class: 'number', cell });
 const named = (title, field) => ({ title, field, cell: (row) => shown(row[field] ?? '–', { is_name: true }) });
 
@@ -98,13 +94,13 @@ async function ask_database(database) {
     };
 }
 
-async function contents(wanted) {
+async function contents(wanted, form) {
     const needed = { top: [['HF.TOP'], ['HF.NODE', '1', 'HF.TOP']] };
     const sees_all = tenant === null && (await permitted(needed)).has('top');
     const { reports, warnings, scope } = await (sees_all ? ask_cluster() : ask_database(database_of(wanted)));
     const nodes = reports.map(({ node, seconds }) => `${node} (last ${duration(number(seconds ?? 0) * 1000)})`);
 
-    parts.selector.form.hidden = sees_all || tenant !== null;
+    form.hidden = sees_all || tenant !== null;
     return [
         warnings,
         reports.length > 0 && [
@@ -116,31 +112,4 @@ async function contents(wanted) {
     ];
 }
 
-export const statements = {
-    name: 'statements',
-    title: 'Statements',
-    every_ms: 5000,
-
-    build(section) {
-        parts = {
-            selector: build_selector('statements', (name) => {
-                if (name !== database_of(query)) location.hash = `#/statements?${query_of(name)}`;
-            }),
-            contents: h('div', { class: 'load' }),
-        };
-        parts.selector.form.hidden = true;
-        section.append(parts.selector.form, parts.contents);
-    },
-
-    open(wanted) {
-        query = wanted;
-        parts.selector.put(database_of(query));
-        show(parts.contents);
-    },
-
-    refresh() {
-        const asked = query;
-
-        return show_current(parts.contents, contents(asked), () => asked === query);
-    },
-};
+export const statements = view_of_database({ name: 'statements', title: 'Statements', contents, hides_selector: true });
