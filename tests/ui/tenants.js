@@ -53,6 +53,21 @@ export function tenants_are_listed_with_the_busiest_first() {
     });
 }
 
+export const a_tenant_has_its_own_slow_log = () =>
+    with_tenants(['slow'], async () => {
+        const loop = (note) => ['EVAL', `for i = 1, 3e6 do end -- ${note}`, 0];
+        const leader = await cluster.leader();
+
+        await cluster.run(loop('of the root'), ['HF.TENANT', 'USE', 'slow'], loop('of the tenant'));
+        const page = await browser.open(url_of(leader, 'activity').replace('#', '?tenant=slow#'));
+
+        await page.getByRole('table', { name: 'Slow commands' }).getByText('of the tenant').waitFor();
+        assert.equal(await page.getByText('of the root').count(), 0);
+        await page.getByRole('link', { name: /^Node / }).first().click();
+        await page.getByText('No command took longer').waitFor();
+        assert.equal(await page.locator('#tenant strong').innerText(), 'slow');
+    });
+
 export function a_tenant_is_browsed_apart_from_the_root() {
     const name = 'w'.repeat(64);
 

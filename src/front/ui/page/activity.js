@@ -1,9 +1,9 @@
-/* The slow commands of all nodes of this shard. */
-import { at, members, name_of, reachable } from './cluster.js';
+/* The slow commands of all nodes of this shard. A tenant cannot ask other nodes, so it has only those of this one. */
+import { at, cluster, members, name_of, other_pages, reachable } from './cluster.js';
 import { h, show, table } from './dom.js';
 import { answered } from './refusal.js';
 import { error_of, number } from './reply.js';
-import { run } from './server.js';
+import { run, tenant } from './server.js';
 import { count, microseconds, moment, shown } from './text.js';
 
 /* Of each node; four times the default of slowlog-max-len. */
@@ -65,6 +65,12 @@ function pager(n) {
     );
 }
 
+function own_node_only() {
+    const links = other_pages().map(([id, href]) => [' ', h('a', { href }, `Node ${name_of(id)}`)]);
+
+    return h('p', { class: 'note' }, `Only the clients of node ${name_of(cluster.here.id)} are included.`, links);
+}
+
 function draw() {
     if (!answers) return;
     const { replies, slow, absent } = answers;
@@ -89,6 +95,7 @@ function draw() {
             rows.length > PAGE && pager(rows.length),
             replies.some((reply) => reply.length === ASKED) &&
                 h('p', { class: 'note' }, `Only the newest ${ASKED} commands of each node are included.`),
+            tenant !== null && own_node_only(),
             absent.map((id) => h('p', { class: 'warn' }, `Node ${name_of(id)} is not included: it is unreachable.`)),
         ]),
     );
@@ -118,8 +125,8 @@ export const activity = {
     },
 
     async refresh() {
-        const asked = reachable();
-        const absent = members().filter((id) => !asked.includes(id));
+        const asked = tenant === null ? reachable() : [cluster.here.id];
+        const absent = members().filter((id) => tenant === null && !asked.includes(id));
         const replies = await run(asked.map((id) => at(id, 'SLOWLOG', 'GET', ASKED)));
 
         answers = { replies, slow: asked.flatMap((id, i) => slow_of(id, replies[i])), absent };

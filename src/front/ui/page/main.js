@@ -31,7 +31,9 @@ import { topics } from './topics.js';
 
 const VIEWS_OF_DATA = [keys, topics, sql, statements, functions, timers, console_view];
 const VIEWS =
-    tenant === null ? [overview, shards_view, tenants, load, activity, members_view, ...VIEWS_OF_DATA] : VIEWS_OF_DATA;
+    tenant === null
+        ? [overview, shards_view, tenants, load, activity, members_view, ...VIEWS_OF_DATA]
+        : [...VIEWS_OF_DATA, activity];
 /* These describe the nodes of one shard. */
 const VIEWS_OF_SHARD = [overview, activity, members_view];
 /* How soon to look again while something is wrong. */
@@ -134,6 +136,7 @@ function show_choice() {
     show(
         by_id('scope'),
         is_sharded() &&
+            tenant === null &&
             VIEWS_OF_SHARD.includes(view) &&
             `This view covers the nodes of shard ${cluster.here.shard}. See Shards for the others.`,
     );
