@@ -80,13 +80,20 @@ def use_every_feature(c):
     for series in ("archive_log_objects_total ", "archive_errors_total{", "consumer_group_lag{", "space_table_bytes{",
                    "space_sql_database_bytes{", "tenant_bytes{", "tenant_active_group_lag{"):
         wait_for(series, lambda: any(f"\nholdfast_{series}" in node.http("/metrics")[1] for node in c.nodes))
+    return tenant
 
-    def is_sampled():
-        tenant.call("SET", "k", "v")
-        for command in ("SET", "k", "w"), ("SQL.QUERY", "SELECT 1"), ("HF.PRODUCE", "events", "VALUE", "v"):
-            leader.call(*command)
-        return all(labels for name, (_, labels, _) in exported([leader]).items() if name.startswith("holdfast_top_"))
-    wait_for("samples of the load", is_sampled)
+
+def under_load(conns, nodes, labels):
+    """As exported, when the metrics of the load have samples for these labels. Samples are random and expire, so the
+    result is the very scrape that had them."""
+    def scrape():
+        for conn in conns:
+            for command in ("SET", "k", "w"), ("SQL.QUERY", "SELECT 1"), ("HF.PRODUCE", "events", "VALUE", "v"):
+                conn.call(*command)
+        found = exported(nodes)
+        names = [(f"holdfast_top_{label}_{unit}", label) for label in labels for unit in ("requests", "bytes", "busy_us")]
+        return all(name in found and found[name][1] == [label] for name, label in names) and found
+    return wait_for(f"samples of the load by {labels}", scrape)
 
 
 def test_the_reference_has_every_metric():
@@ -98,12 +105,12 @@ def test_the_reference_has_every_metric():
                        "--tier-url", f"{c.dir}/tier", "--audit-log", f"{c.dir}/audit{node.number}.log",
                        "--otlp-endpoint", f"http://127.0.0.1:{free_ports(1)}"]
     with c:
-        use_every_feature(c)
-        metrics = exported(c.nodes)
+        conns = c.leader().conn(), use_every_feature(c)
+        metrics = under_load(conns, c.nodes, ("user", "database", "topic", "slot", "tenant"))
         c.leader().call("CONFIG", "SET", "cluster-requirepass", "secret")
         for node in c.nodes:
             wait_for("the password", lambda: node.counter("metrics_restricted"))
-        public = exported(c.nodes)
+        public = under_load(conns[1:], c.nodes, ("slot",))
     omitted = {label for name in public for label in set(metrics.get(name, public[name])[1]) - set(public[name][1])}
     assert omitted == PRIVATE, f"src/front/http/names.c must list the labels that are harmless: {omitted ^ PRIVATE}"
     assert registered() <= set(metrics), f"use_every_feature must bring about {registered() - set(metrics)}"
