@@ -323,14 +323,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The commands of {{ $value }} timers of the {{ $labels.owner }} fail
-          description: They are retried at least once an hour. `holdfast timer list --state failing` shows the errors.
+          description: They are retried at least once an hour. `holdfast timer list --state failing --all` shows the errors.
       - alert: HoldfastTimersHeld
         expr: sum by (cluster, owner) (holdfast_timers{state="held"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: A restore or an import has held {{ $value }} timers of the {{ $labels.owner }}
-          description: They do not fire until `holdfast timer resume` releases them.
+          description: They do not fire until `holdfast timer resume` releases them, with `--all` also those of tenants.
       - alert: HoldfastConnectionsRefused
         expr: increase(holdfast_net_connections_rejected_total[5m]) > 0
         labels: {severity: warning}

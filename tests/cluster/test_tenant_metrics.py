@@ -105,6 +105,8 @@ def run_application(conn, kafka):
                     ("SQL.EXEC", "INSERT INTO secret VALUES (?)", LARGE), ("SQL.QUERY", "SELECT 1 FROM secret"),
                     ("SQL.EXEC", "CALL hf_deploy('', 'return {secret = function() end}')"),
                     ("SQL.EXEC", "CALL secret()"), ("EVAL", "return 1", 0), ("PUBLISH", "secret", "v"),
+                    ("HF.LOCK", "lock", 600000), ("HF.LEASE", "GRANT", 600000), ("HF.SESSION", "OPEN", 600000),
+                    ("XADD", "stream", "*", "a", "b"), ("HF.TIMER", "SET", "later", "IN", 600000, "INCR", "fired"),
                     ("HF.TIMER", "SET", "due", "IN", 1, "INCR", "fired"),
                     ("HF.TIMER", "SET", "failing", "IN", 1, "INCR", "secret"), ("SUBSCRIBE", "secret")):
         conn.call(*command)
@@ -114,17 +116,25 @@ def run_application(conn, kafka):
 # The metrics that describe only the root, with those that describe tenants instead.
 SUMMED = {"keyspace_keys": "tenants_keys", "sql_database_bytes": "tenants_sql_bytes",
           "consumer_group_lag": "tenant_group_lag", "consumer_group_members": "tenant_active_group_lag"}
-COUNTERPARTS = SUMMED | dict.fromkeys(("keyspace_bytes", "space_table_bytes", "space_topic_bytes"), "tenant_bytes")
+COUNTERPARTS = SUMMED | dict.fromkeys(("keyspace_bytes", "space_table_bytes", "space_topic_bytes"), "tenant_bytes") | {
+    f"top_{kind}_{unit}": "top_tenant_requests" for kind in ("database", "topic")
+    for unit in ("requests", "bytes", "busy_us")}
+TIMERS = 'timers{{state="{}",owner="{}"}}'
 KINDS = "keys", "topics", "tables"
 SAME = (*(f'space_used_bytes{{kind="{kind}"}}' for kind in KINDS), "consumer_groups", "topic_appended_records_total",
         "topic_fetched_records_total", "keyspace_expired_total", "keyspace_hits_total", "timer_firings_total")
 
 
+# A tenant has one slot, and sql-max-bytes does not apply to it.
+ONLY_ROOT = 'cross_slot_commands_total{', 'space_limited_bytes{setting="sql-max-bytes"}'
+NAMES = 'database|function|group|owner|slot|table|tenant|topic|user'
+TIMED = r"_(sum|bucket)\b|_long|_idle|_slow|_reruns|_cache|_busy_us|^top_slot|^thread_|cpu|^heap_|_loop_|_inline_|_queue"
+
+
 def families(metrics):
-    """The metrics of data that are not 0, without those that depend on timing."""
-    names = {name.split("{")[0] for name, value in metrics.items() if value != 0}
-    return {name for name in names if not re.search("_sum$|_long|_idle|_slow|_reruns|_cache", name) and
-            re.match("consumer|function|kafka|keyspace|pubsub|script|space|sql|tenant|timer|topic", name)}
+    """The series that are not 0, without names in their labels, and without those that depend on timing."""
+    shown = {name for name, value in metrics.items() if value != 0 and not name.startswith(ONLY_ROOT)}
+    return {re.sub(rf',?({NAMES})="[^"]*"', "", name).removesuffix("{}") for name in shown if not re.search(TIMED, name)}
 
 
 def test_the_figures_of_a_tenant_match_those_of_the_root():
@@ -141,6 +151,8 @@ def test_the_figures_of_a_tenant_match_those_of_the_root():
         def match():
             wanted, found = metrics_of(root), metrics_of(node)
             missing = {COUNTERPARTS.get(name, name) for name in families(wanted)} - families(found)
+            missing |= {state for state in ("pending", "failing") if not 0 < wanted[TIMERS.format(state, "root")] ==
+                        found[TIMERS.format(state, "tenants")]}
             if wrong := missing | {name for name in SAME if not 0 < wanted[name] == found[name]}:
                 raise ValueError(wrong)
             return True
@@ -149,7 +161,7 @@ def test_the_figures_of_a_tenant_match_those_of_the_root():
         # An alert or a panel that uses a figure of the root needs that of tenants too.
         for path in MONITORING / "alerts.yml", MONITORING / "dashboard.json":
             used = set(re.findall(r"holdfast_(\w+)", path.read_text()))
-            assert {SUMMED[name] for name in used & set(SUMMED)} <= used, path
+            assert {COUNTERPARTS[name] for name in used & set(COUNTERPARTS)} <= used, path
 
         wanted, found = (run(n, "status", "--json") for n in (root, node))
         assert wanted["sql"]["database_bytes"] == found["sql"]["database_bytes"]

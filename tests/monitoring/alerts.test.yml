@@ -619,11 +619,11 @@ tests:
           - exp_labels: {severity: warning, cluster: main, owner: root}
             exp_annotations:
               summary: The commands of 3 timers of the root fail
-              description: They are retried at least once an hour. `holdfast timer list --state failing` shows the errors.
+              description: They are retried at least once an hour. `holdfast timer list --state failing --all` shows the errors.
       - alertname: HoldfastTimersHeld
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, cluster: main, owner: tenants}
             exp_annotations:
               summary: A restore or an import has held 4 timers of the tenants
-              description: They do not fire until `holdfast timer resume` releases them.
+              description: They do not fire until `holdfast timer resume` releases them, with `--all` also those of tenants.
