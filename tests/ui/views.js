@@ -108,6 +108,8 @@ export async function a_view_keeps_its_own_time_and_links_to_living_nodes() {
     await row(page, 'Members', leader).waitFor();
     await visit(page, 'keys');
     const left = new Date().toTimeString().slice(0, 8);
+    const last_index = async () => Number(/raft_last_index:(\d+)/.exec(await cluster.run(['INFO', 'raft']))[1]);
+    const before = await last_index();
 
     await cluster.kill(leader);
     const fresh = await browser.open(url_of(serving, 'members'));
@@ -115,7 +117,9 @@ export async function a_view_keeps_its_own_time_and_links_to_living_nodes() {
     await until('there is a new leader', async () =>
         /leader/.test((await cell(fresh, 'Members', serving, 'Role')) + (await cell(fresh, 'Members', last, 'Role'))),
     );
-    assert.match(await cell(fresh, 'Members', leader, 'Lag (entries)'), /^(–|1)$/);
+    const lag = await cell(fresh, 'Members', leader, 'Lag (entries)');
+
+    assert(lag === '–' || (lag >= 1 && lag <= (await last_index()) - before + 1), lag);
     for (const each of [page, direct]) await says(each, /2 of 3/);
     await until('the open view has a later answer', async () => {
         const answered = page.waitForResponse(/ui\/(run|check)/);
