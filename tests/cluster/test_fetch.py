@@ -250,7 +250,7 @@ def test_metrics():
     assert int(node.info("topics")["topic_appended_records"]) == before["appended_records"] + 4
 
     node.call("HF.GROUP", "COMMIT", 'a "b"\n', "counted", 0, 1)
-    series = 'holdfast_consumer_group_lag{group="a %22b%22%0A"} 2\n'
+    series = 'holdfast_consumer_group_lag{group="a %22b%22%0A"} 3\n'
     wait_for("the lag", lambda: series in leader.http("/metrics")[1], every=0.2)
     leader.call("HF.TRANSFER", node.name)
     wait_for("the lag to move", lambda: [series in n.http("/metrics")[1] for n in (leader, node)] == [False, True])

@@ -117,8 +117,8 @@ def test_the_lag_includes_partitions_without_a_commit():
             nested = who.call("HF.TXN", "THEN", *txn_branch([("SET", "k", "v"), ("HF.GROUP", "DESCRIBE", "g")]))[1][1]
             script = who.call("EVAL", "return redis.call('HF.GROUP', 'DESCRIBE', 'g')", 0)
             queued = in_multi(who, ("HF.GROUP", "DESCRIBE", "g"))[0]
-            replies = who.call("HF.GROUP", "DESCRIBE", "g"), who.call("HF.GROUP", "LIST", "g")[0], nested, script, queued
-            return [as_map(reply)["lag"] for reply in replies]
+            plain = who.call("HF.GROUP", "DESCRIBE", "g"), who.call("HF.GROUP", "LIST", "g")[0]
+            return [as_map(reply)["lag"] for reply in (*plain, nested, script, queued)]
 
         of_b = [("b", 0, -1, 10), ("b", 1, 7, 3), ("b", 2, -1, 6)]
         assert rows(conn, "g") == of_b[1:2] and rows(conn, "g", "*", "ALL") == of_b and lags(conn) == [19] * 5

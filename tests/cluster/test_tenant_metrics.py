@@ -128,13 +128,14 @@ SAME = (*(f'space_used_bytes{{kind="{kind}"}}' for kind in KINDS), "consumer_gro
 # A tenant has one slot, and sql-max-bytes does not apply to it.
 ONLY_ROOT = 'cross_slot_commands_total{', 'space_limited_bytes{setting="sql-max-bytes"}'
 NAMES = 'database|function|group|owner|slot|table|tenant|topic|user'
-TIMED = r"_(sum|bucket)\b|_long|_idle|_slow|_reruns|_cache|_busy_us|^top_slot|^thread_|cpu|^heap_|_loop_|_inline_|_queue"
+TIMED = r"_(sum|bucket)\b|_(long|idle|slow|reruns|cache|busy_us)|^(top_slot|thread|heap)_|cpu|_loop_|_inline_|_queue"
 
 
 def families(metrics):
     """The series that are not 0, without names in their labels, and without those that depend on timing."""
     shown = {name for name, value in metrics.items() if value != 0 and not name.startswith(ONLY_ROOT)}
-    return {re.sub(rf',?({NAMES})="[^"]*"', "", name).removesuffix("{}") for name in shown if not re.search(TIMED, name)}
+    return {re.sub(rf',?({NAMES})="[^"]*"', "", name).removesuffix("{}")
+            for name in shown if not re.search(TIMED, name)}
 
 
 def test_the_figures_of_a_tenant_match_those_of_the_root():

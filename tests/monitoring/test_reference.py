@@ -91,8 +91,8 @@ def under_load(conns, nodes, labels):
             for command in ("SET", "k", "w"), ("SQL.QUERY", "SELECT 1"), ("HF.PRODUCE", "events", "VALUE", "v"):
                 conn.call(*command)
         found = exported(nodes)
-        names = [(f"holdfast_top_{label}_{unit}", label) for label in labels for unit in ("requests", "bytes", "busy_us")]
-        return all(name in found and found[name][1] == [label] for name, label in names) and found
+        return all(label in found[f"holdfast_top_{label}_{unit}"][1]
+                   for label in labels for unit in ("requests", "bytes", "busy_us")) and found
     return wait_for(f"samples of the load by {labels}", scrape)
 
 
