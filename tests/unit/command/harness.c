@@ -345,6 +345,7 @@ void harness_open_in(struct harness *h, uint64_t realm)
                                                .cluster_address = "",
                                                .role = "voter",
                                                .is_connected = false,
+                                               .lag_entries = 42,
                                                .last_contact_ms = UINT64_MAX,
                                                .name = "3"};
     h->status = (struct hf_node_status){

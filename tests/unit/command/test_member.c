@@ -44,7 +44,6 @@ static void open_node(struct harness *h)
     h->peers[0].level = 2;
     h->peers[0].zone = h->status.critical_zone = "east";
     h->peers[0].lag_ms = 7;
-    h->peers[1].lag_entries = 42;
     h->status.zone = "west";
     h->peers[1].name = "3";
     h->peers[1].role = "standby";

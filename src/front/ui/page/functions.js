@@ -20,6 +20,7 @@ const note = (...text) => h('p', { class: 'note' }, text);
 
 /* Returns the current address with these changes. A null value removes its parameter. */
 function address(changes) {
+    const query = new URLSearchParams(/\?.*/s.exec(location.hash)?.[0]);
     const all = Object.entries({ ...Object.fromEntries(query), ...changes }).filter(([, value]) => value !== null);
 
     return `#/functions?${new URLSearchParams(all)}`;
