@@ -179,6 +179,8 @@ WORKLOADS: dict[str, Commands | Batches | Jobs | Transactions] = {
     "insert": Commands("an SQL insert", insert_row, list, rounds=40),
     "select": Commands("an SQL read by primary key", lambda i: ("SQL.QUERY", "SELECT data FROM t WHERE id = ?", i + 1),
                        list, rounds=40),
+    "select-literal": Commands("the same with a literal", lambda i: ("SQL.QUERY", f"SELECT data FROM t WHERE id = {i + 1}"),
+                               list, rounds=40),
     "set-forwarded": Commands("`SET` at the follower", set_key, "OK", role="follower"),
     "set-pipelined-forwarded": Commands("`SET` at the follower, pipeline 16", set_key, "OK", pipeline=16, rounds=16,
                                         role="follower"),
