@@ -145,7 +145,7 @@ void __wrap_hf_state_apply(struct hf_state *st, struct hf_state_entry *req)
         hf_sim_note_delivery(listening, n, req->entry);
     }
     if (listening && req->wants_replies)
-        hf_sim_note_writes(listening, st);
+        hf_sim_note_entry(listening, st, req);
     __real_hf_state_apply(st, req);
 }
 

@@ -214,9 +214,11 @@ static void note_served(struct sim *s, const struct hf_state *st, const struct h
     }
 }
 
-void hf_sim_note_writes(struct sim *s, const struct hf_state *st)
+void hf_sim_note_entry(struct sim *s, const struct hf_state *st, const struct hf_state_entry *entry)
 {
     note_served(s, st, NULL);
+    for (const struct hf_state_read *read = entry->reads; read != NULL; read = read->next)
+        note_served(s, st, &read->args);
 }
 
 void __real_hf_state_read(struct hf_state *st, struct hf_state_read *req);

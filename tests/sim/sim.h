@@ -1064,7 +1064,7 @@ void hf_sim_misapply(struct sim *s, struct node *n);
 /* Returns true if the node's state may differ from the others' without its knowledge. */
 bool hf_sim_is_suspect(const struct node *n);
 /* Records that this state receives an entry whose replies are needed. */
-void hf_sim_note_writes(struct sim *s, const struct hf_state *st);
+void hf_sim_note_entry(struct sim *s, const struct hf_state *st, const struct hf_state_entry *entry);
 bool hf_sim_is_by_suspect(const struct sim *s, const struct request *r);
 /* Called for a wrong reply. Returns true if a suspect computed it; that node must later report the reply's index. */
 bool hf_sim_excuse(struct sim *s, const struct request *r);
