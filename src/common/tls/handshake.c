@@ -266,6 +266,7 @@ static void on_step(struct hf_job *job)
 {
     struct hf_tls_stream *st = job->data;
     struct hf_tls_shake *sh = st->shake;
+    bool has_ended = sh->has_ended;
 
     sh->is_working = false;
     if (st->pub.under == NULL) { /* it ended meanwhile */
@@ -290,6 +291,8 @@ static void on_step(struct hf_job *job)
             link_silent(st);
         hf_stream_read_start(st->pub.under);
     }
+    if (has_ended && st->state != HF_TLS_ENDING)
+        hf_tls_under_events.on_end(st->pub.under);
 }
 
 static void refuse_plain(struct hf_tls_stream *st)

@@ -140,6 +140,7 @@ struct hf_tls_shake {
     struct hf_timer deadline;
     struct hf_buf early; /* written by the owner before the stream was open */
     struct hf_job job;
+    bool has_ended;  /* the other side has finished sending during a step */
     bool is_working; /* if set, the following members belong to the thread */
     struct hf_buf in, out;
     enum hf_tls_result result;

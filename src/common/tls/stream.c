@@ -470,7 +470,9 @@ static void under_end(struct hf_stream *under)
     struct hf_tls_stream *st = under->data;
 
     read_rest(st);
-    if (st->state == HF_TLS_SHAKING)
+    if (st->state == HF_TLS_SHAKING && st->shake->is_working) /* its last bytes may be an alert with the reason */
+        st->shake->has_ended = true;
+    else if (st->state == HF_TLS_SHAKING)
         hf_tls_shake_failed(st, HF_E_CONN, "it closed the connection");
     else if (!st->has_ended)
         hf_tls_stream_break(st, HF_E_CONN); /* a cut: more may have been on its way */

@@ -29,6 +29,7 @@ static struct hf_listener *listener, *relay_listener;
 static struct hf_tls_door door, *chosen_door = &door;
 static struct hf_tls_context *server_cx, *client_cx;
 static struct end server, client;
+static struct hf_stream *accepted; /* the latest, without TLS */
 static char judged[64], refusal[64];
 
 /* ---- ends ---------------------------------------------------------------------------------------- */
@@ -86,6 +87,7 @@ static void on_accept(void *data, struct hf_stream *s)
 static void on_plain_accept(void *data, struct hf_stream *s)
 {
     (void)data;
+    accepted = s;
     hf_tls_door_take(chosen_door, s, hf_slice(NULL, 0));
 }
 
@@ -576,6 +578,34 @@ START_TEST(other_protocols_are_closed)
 }
 END_TEST
 
+static void on_refusal(void *data, const char *address, const char *why)
+{
+    (void)data;
+    (void)address;
+    snprintf(refusal, sizeof refusal, "%s", why);
+}
+
+/* The simulated network has no half-closed connections, so the test reports the end. */
+START_TEST(the_end_does_not_overtake_the_reason_of_a_failure)
+{
+    static const char wrong[] = "\x16\x03\x01\xff\xff garbage garbage";
+    struct hf_stream *s;
+    unsigned closed = 0;
+
+    door.on_refusal = on_refusal;
+    hf_sim_node_ration(nodes[0], "hf-tls", 0);
+    ck_assert_int_eq(envs[1]->connect(envs[1], SERVER, 1000, &stranger_events, &closed, &s), 0);
+    run(10);
+    (void)hf_stream_write(s, (const uint8_t *)wrong, strlen(wrong));
+    run(1000);
+    accepted->events->on_end(accepted);
+    hf_sim_node_ration(nodes[0], "hf-tls", UINT64_MAX);
+    run(1000);
+    ck_assert_str_ne(refusal, "");
+    ck_assert_uint_eq(closed, 1);
+}
+END_TEST
+
 START_TEST(silent_ones_have_ten_seconds)
 {
     unsigned closed = 0;
@@ -650,6 +680,7 @@ void add_stream_tests(Suite *suite)
     tcase_add_test(tc, old_connections_keep_their_context);
     tcase_add_test(tc, handshakes_cut_at_each_byte);
     tcase_add_test(tc, other_protocols_are_closed);
+    tcase_add_test(tc, the_end_does_not_overtake_the_reason_of_a_failure);
     tcase_add_test(tc, silent_ones_have_ten_seconds);
     tcase_add_test(tc, many_silent_ones_keep_nobody_out);
     tcase_add_test(tc, siblings_share_the_limit);
