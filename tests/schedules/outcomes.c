@@ -109,12 +109,12 @@ void outcomes_break(struct sim *s, struct node *n)
     uint64_t deadline_ms = hf_sim_now_ms(s) + OUTCOMES_SOON_MS;
 
     close_stream(n);
+    story_mute(n->id, 1, false); /* the node may use the new stream at once */
     while (hf_consensus_proxy_link(story_member(n), 1) == NULL) {
         ck_assert_msg(hf_sim_now_ms(s) < deadline_ms, "no new stream");
         story_step(s);
     }
     story_mute(1, n->id, false);
-    story_mute(n->id, 1, false);
 }
 
 void outcomes_depose(struct sim *s, enum outcomes_fault fault, struct node *heir)
