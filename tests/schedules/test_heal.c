@@ -73,6 +73,19 @@ static void end_with_a_repair(struct sim *s, struct node *bad)
     story_end(s);
 }
 
+START_TEST(test_a_case_fails_if_a_node_is_outvoted_without_a_cause)
+{
+    struct sim *s = story_new(7001);
+    struct node *bad = begin_with_a_wrong_follower(s, 3);
+
+    bad->integrity.harm = HARM_NONE;
+    story_stop_probes(s, bad); /* they would find the difference first */
+    hf_sim_run_for(s, 5000);
+    story_expect_complaint(s, "is healthy and reports outvoted");
+    story_drop(s);
+}
+END_TEST
+
 START_TEST(test_r70_a_read_in_flight_is_answered_by_the_leader)
 {
     struct sim *s = story_new(7000);
@@ -581,6 +594,7 @@ TCase *heal_cases(void)
     tcase_add_loop_test(tc, test_r69_power_loss_at_each_step_of_keeping, 0, 5);
     tcase_add_test(tc, test_r69_a_stalled_commit_does_not_prevent_the_install);
     tcase_add_test(tc, test_r69_a_disputed_state_is_not_kept_without_space);
+    tcase_add_test(tc, test_a_case_fails_if_a_node_is_outvoted_without_a_cause);
     tcase_add_test(tc, test_r70_a_read_in_flight_is_answered_by_the_leader);
     tcase_add_test(tc, test_a_pipeline_waits_for_a_leader_at_a_node_without_a_state);
     tcase_add_test(tc, test_r70_the_only_complete_log_is_passed_on);

@@ -380,7 +380,8 @@ void hf_sim_check_reports(struct sim *s, struct node *n, bool is_last)
     check_disputed(s, n);
     if (now->kind != before->kind) {
         hf_sim_trace(s, "node %u reports %s %s", n->number + 1, hf_fault_name(now->kind), now->why);
-        if (s->knows_harm && !has_cause(s, n, now->kind))
+        /* Scripted cases damage files without recording it, but a wrong apply is always recorded. */
+        if ((s->knows_harm || now->kind == HF_FAULT_OUTVOTED) && !has_cause(s, n, now->kind))
             hf_sim_complain(s, "node %u is healthy and reports %s: %s", n->number + 1, hf_fault_name(now->kind),
                             now->why);
         if (!is_bad(before) && is_bad(now))
