@@ -128,7 +128,9 @@ SAME = (*(f'space_used_bytes{{kind="{kind}"}}' for kind in KINDS), "consumer_gro
 # A tenant has one slot, and sql-max-bytes does not apply to it.
 ONLY_ROOT = 'cross_slot_commands_total{', 'space_limited_bytes{setting="sql-max-bytes"}'
 NAMES = 'database|function|group|owner|slot|table|tenant|topic|user'
-TIMED = r"_(sum|bucket)\b|_(long|idle|slow|reruns|cache|busy_us)|^(top_slot|thread|heap)_|cpu|_loop_|_inline_|_queue"
+# Figures that depend on timing, and those of the parts below the commands.
+TIMED = (r"_(sum|bucket)\b|_(long|idle|slow|reruns|cache|busy_us|queue)|^(top_slot|thread|heap|client_buffer|reply|io|"
+         r"log|clock|probe|propose|raft|journal|state|store|snapshot|scrubs?|integrity|dispatch|duty)_")
 
 
 def families(metrics):
