@@ -55,17 +55,19 @@ export function tenants_are_listed_with_the_busiest_first() {
 
 export const a_tenant_has_its_own_slow_log = () =>
     with_tenants(['slow'], async () => {
-        const loop = (note) => ['EVAL', `for i = 1, 3e6 do end -- ${note}`, 0];
         const leader = await cluster.leader();
 
-        await cluster.run(loop('of the root'), ['HF.TENANT', 'USE', 'slow'], loop('of the tenant'));
+        await cluster.run(['CONFIG', 'SET', 'slowlog-log-slower-than', 0]);
+        await cluster.run(['GET', 'of the root'], ['AUTH', 'slow', 'secret'], ['GET', 'of the tenant']);
+        await cluster.run(['CONFIG', 'SET', 'slowlog-log-slower-than', 10000]);
         const page = await browser.open(url_of(leader, 'activity').replace('#', '?tenant=slow#'));
 
         await page.getByRole('table', { name: 'Slow commands' }).getByText('of the tenant').waitFor();
         assert.equal(await page.getByText('of the root').count(), 0);
-        await page.getByRole('link', { name: /^Node / }).first().click();
-        await page.getByText('No command took longer').waitFor();
-        assert.equal(await page.locator('#tenant strong').innerText(), 'slow');
+        const other = await browser.open(await page.getByRole('link', { name: /^Node / }).first().getAttribute('href'));
+
+        await other.getByText('No command took longer').waitFor();
+        assert.equal(await other.locator('#tenant strong').innerText(), 'slow');
     });
 
 export function a_tenant_is_browsed_apart_from_the_root() {
