@@ -176,6 +176,19 @@ export async function a_lost_login_returns_to_the_same_view() {
     );
 }
 
+export async function a_link_during_the_reload_after_a_logout_leads_to_the_form() {
+    const page = await browser.open(url_of(1, 'keys'));
+    const other = await page.context().newPage();
+
+    /* The first reload stays pending. Playwright runs no script in such a page, so another tab sends the signal. */
+    await other.goto(`${url_of(1)}/icon.svg`);
+    await page.evaluate(() => addEventListener('storage', () => (location.hash = '#/sql')));
+    await page.route('**/ui', () => other.evaluate(() => localStorage.setItem('pending', 'yes')), { times: 1 });
+    await page.bringToFront();
+    await page.getByRole('button', { name: 'Log out' }).click({ noWaitAfter: true });
+    await page.locator('#login').waitFor();
+}
+
 async function type_line(page, line) {
     const checked = page.waitForResponse('**/ui/secret');
 

@@ -57,6 +57,7 @@ export async function leave_document(before = null) {
     login = null;
     dispatchEvent(new Event('holdfast-leave')); /* the frame of the page removes the views */
     await before;
+    addEventListener('popstate', () => location.reload()); /* a link to a view cancels a pending reload */
     location.reload();
 }
 
