@@ -328,7 +328,6 @@ bool hf_passwords_register(struct hf_apply_ctx *cx, uint64_t id, const char *has
     return true;
 }
 
-/* If the users leave no room for `default`, the settings remain its passwords, because it would otherwise be open. */
 uint32_t hf_passwords_count(struct hf_store *s, const struct hf_passwords *p)
 {
     struct hf_acl_user *u = hf_passwords_stored_user(s, hf_slice_str("default"));
@@ -340,6 +339,7 @@ uint32_t hf_passwords_count(struct hf_store *s, const struct hf_passwords *p)
     return n;
 }
 
+/* If the users leave no room for `default`, the settings remain its passwords, because it would otherwise be open. */
 void hf_passwords_replicate(struct hf_apply_ctx *cx)
 {
     struct hf_slice name = hf_slice_str("default");
