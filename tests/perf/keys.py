@@ -18,7 +18,7 @@ import plot
 import states
 from machine import written_bytes
 from measure import GET, SET, fill, load
-from page import Table, number, show, table
+from page import FIGURES_HEAD, Table, number, show, table
 from wan import Wan
 
 CLIENTS = (1, 16, 64, 256)
@@ -78,7 +78,7 @@ def pipelines(ours, redis):
 
 
 def rates(ours, redis, etcd):
-    """SET and GET on the three systems: the table, the results of SET by number of clients."""
+    """SET and GET on the three systems: the table, the results of SET by number of clients, the mixed row."""
     rows, sets = [], {}
     for command, op, cases in ((SET, "put", CLIENTS), (GET, "get", (1, 256))):
         for clients in cases:
@@ -89,7 +89,8 @@ def rates(ours, redis, etcd):
                 sets[clients] = results
             if clients not in CLIENTS[1:-1]:
                 rows.append([f"`{command[0]}`, {clients} client{'s' * (clients > 1)}", *cells_of(results)])
-    return table(RATES_HEAD, *rows, *pipelines(ours, redis)), sets
+    rows += pipelines(ours, redis)
+    return table(RATES_HEAD, *rows), sets, rows[-1]
 
 
 def commands(ours, redis):
@@ -210,7 +211,7 @@ def comparison():
         for port in (ours, redis.port):
             fill(port, measure.OPTIONS.keys)
         etcd.load("fill", 256, 0)
-        blocks["rates"], sets = rates(ours, redis.port, etcd)
+        blocks["rates"], sets, mixed = rates(ours, redis.port, etcd)
         blocks["options"] = options(cluster, tls_ports)
         blocks["commands"] = commands(cluster.leader().port, redis.port)
         cluster.same_digest()
@@ -219,9 +220,10 @@ def comparison():
                   for figure in ("per_s", "p99_ms")]
         plot.write(measure.OPTIONS.plot, *curves, "clients")
     blocks["figures"] = table(
-        ["", "Holdfast, 3 nodes", "Redis, 1 node, every write synced", "etcd, 3 nodes"],
-        ["Writes a second, 256 clients", *map(rate, sets[256].values())],
-        ["Median latency, 1 client", *(f"{milliseconds(r['p50_ms'])} ms" for r in sets[1].values())])
+        FIGURES_HEAD,
+        ["`SET`s a second, 256 clients", *map(rate, sets[256].values()), ""],
+        ["Median latency of `SET`, 1 client", *(f"{milliseconds(r['p50_ms'])} ms" for r in sets[1].values()), ""],
+        ["`SET`s and `GET`s a second, alternating in pipelines", *mixed[1::2], ""])
     return blocks
 
 

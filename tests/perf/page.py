@@ -7,6 +7,8 @@ import sys
 MISSED = "**missed**"
 # The manual has no targets and no calculated rates, and gives the rate of each load once.
 SCRIPT_COLUMNS = r"Target|Rates|Measured rate|Requests/s|\d+ cores"
+# The README's table, to which several scripts contribute rows.
+FIGURES_HEAD = ["", "Holdfast, 3 nodes", "Redis, 1 node", "etcd, 3 nodes", "PostgreSQL, 2 nodes"]
 
 
 def table(*rows):
@@ -57,4 +59,13 @@ def put(path, name, block):
     text, n = re.subn(f"(<!-- {name} -->\n).*?(<!-- /{name} -->)", lambda m: f"{m[1]}{block}\n{m[2]}",
                       path.read_text(encoding="utf-8"), flags=re.S)
     assert n == 1, f"{path} has no block {name}"
+    path.write_text(text, encoding="utf-8")
+
+
+def put_rows(path, block):
+    """Replaces the rows of a page that have the same first cells as those of this table."""
+    text = path.read_text(encoding="utf-8")
+    for row in block.splitlines()[2:]:
+        text, n = re.subn(f"(?m)^{re.escape(row[:row.index('|', 1) + 1])}.*", lambda _: row, text)
+        assert n == 1, f"{path} has no place for {row}"
     path.write_text(text, encoding="utf-8")

@@ -25,7 +25,7 @@ import page
 TOP = pathlib.Path(__file__).resolve().parents[2]
 PERFORMANCE = "docs/operate/performance.md"
 # By block: its page, if that is another one.
-OTHER_PAGES = {"figures": "README.md", "zones": "docs/operate/zones.md", "threads": "docs/operate/threads.md",
+OTHER_PAGES = {"zones": "docs/operate/zones.md", "threads": "docs/operate/threads.md",
                "archive": "docs/operate/archive.md", "moving": "docs/use/moving-from-redis.md",
                "hits": "docs/use/caching.md", "sizing": "docs/operate/shards.md", "shards": "docs/operate/shards.md",
                "neighbours": "docs/operate/rates.md", "tenant-keys": "docs/operate/tenants.md",
@@ -104,7 +104,9 @@ def measure(section, options, folder):
     blocks = importlib.import_module(section.script).run([word.format(**vars(options)) for word in words])
     page.show(blocks)
     for name, block in blocks.items():
-        if str(block) and name not in OMITTED_BLOCKS:
+        if name == "figures":
+            page.put_rows(options.top / "README.md", str(block))
+        elif str(block) and name not in OMITTED_BLOCKS:
             page.put(options.top / OTHER_PAGES.get(name, PERFORMANCE), name, for_manual(name, block))
 
 

@@ -28,12 +28,13 @@ from typing import Any, NamedTuple
 
 import measure
 from machine import thread_ns
-from page import Table, number, show, verdict
+from page import FIGURES_HEAD, Table, number, show, verdict
 from sqlite_extension import postgres_server, postgres_uri, psql
 
 ACCOUNTS, BALANCE, AMOUNT_MAX = 100_000, 1_000_000, 5000
 BRANCHES = {"hot": 1, "many": 1000}  # each has ten tellers
 TRANSFERS = Table("Rows", "Clients", "`CALL`", "Batch", "Interactive", "PL/pgSQL", "pgbench script")
+FIGURES = Table(*FIGURES_HEAD)
 AIMS = Table()
 
 TABLES = {"accounts": (ACCOUNTS, BALANCE), "tellers": (10 * BRANCHES["many"], 0), "branches": (BRANCHES["many"], 0)}
@@ -281,7 +282,9 @@ def compare_ways(holdfast: Holdfast, options: argparse.Namespace) -> None:
                     options, *turns(holdfast, (single(CALL), single(BATCH), interactive), branches, clients),
                     *turns(postgres, PGBENCH, branches, clients)))
                 TRANSFERS.add(rows, str(clients), *map(str, results[-1]))
-            ratio = max(got[0].per_s for got in results) / max(got[3].per_s for got in results)
+            ours, theirs = (max(got[way].per_s for got in results) for way in (0, 3))
+            ratio = ours / theirs
+            FIGURES.add(f"Transfers a second by a function, {rows} rows", number(ours), "", "", number(theirs))
             cost = results[-1][0].processor_us / results[-1][1].processor_us
             AIMS.add(f"Best rate of `CALL` against that of PL/pgSQL, {rows} rows", f"{ratio:.1f} ×",
                      verdict(f"{factor} ×", ratio >= factor))
@@ -330,7 +333,7 @@ def run(argv: list[str]) -> dict[str, Table]:
         for name in options.parts or PARTS:
             PARTS[name](holdfast, options)
         holdfast.verify()
-    return {"transfers": TRANSFERS, "calls": AIMS}
+    return {"transfers": TRANSFERS, "figures": FIGURES, "calls": AIMS}
 
 
 if __name__ == "__main__":
