@@ -136,6 +136,7 @@ enum hf_level {
     HF_LEVEL_WHOLE_BLOCKS = 9,  /* a batch that fills an empty tail becomes a block at once */
     HF_LEVEL_FUNCTIONS = 9,     /* CALL in SQL; the outcomes of calls in the summaries of transactions */
     HF_LEVEL_TIMERS = 9,        /* HF.TIMER */
+    HF_LEVEL_WHOLE_LAGS = 9,    /* the lag of a group includes partitions without a commit */
     HF_LEVEL_FLOOR = 8,         /* that of the previous release; lower levels are only replayed */
     HF_LEVEL_MAX = 9            /* what this release supports */
 };

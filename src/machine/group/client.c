@@ -403,7 +403,7 @@ static void read_offsets(struct hf_read_ctx *cx, const struct hf_args *args, str
     struct listing l = {.cx = cx, .out = out, .start = out->buf.len};
     struct hf_caller caller = hf_caller_open(cx->store, cx->user, "hf.group|offsets");
     bool wants_all = args->n == 5 && hf_arg_is(args, 4, "ALL") &&
-                     (!cx->is_in_entry || hf_store_level(cx->store) >= GROUP_LEVEL_LAGS);
+                     (!cx->is_in_entry || hf_store_level(cx->store) >= HF_LEVEL_WHOLE_LAGS);
     size_t mark;
 
     if (args->n > 4 && !wants_all) {

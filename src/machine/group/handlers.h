@@ -79,12 +79,10 @@ bool group_subscriptions_visit(const struct group *g, void (*cb)(void *data, str
 
 /* ---- lags.c -------------------------------------------------------------------------------------- */
 
-#define GROUP_LEVEL_LAGS 9u /* a feature level */
-
 struct hf_caller;
-/* Like group_offsets_visit. From GROUP_LEVEL_LAGS, it also visits the partitions without a commit, with the offset -1,
- * in the topics in which the group has an offset or a subscription. A member can subscribe to any name, so the caller
- * must be allowed to read such a topic, unless it is NULL. */
+/* Like group_offsets_visit. From HF_LEVEL_WHOLE_LAGS, it also visits the partitions without a commit, with the offset
+ * -1, in the topics in which the group has an offset or a subscription. A member can subscribe to any name, so the
+ * caller must be allowed to read such a topic, unless it is NULL. */
 void group_partitions_visit(const struct group *g, struct hf_caller *caller,
                             bool (*cb)(void *data, const struct group_commit *commit), void *data);
 /* Like group_lag_of, and its sum over those partitions, but return -1 if they would need a partition that this shard

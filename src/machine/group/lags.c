@@ -75,7 +75,7 @@ void group_partitions_visit(const struct group *g, struct hf_caller *caller,
     struct walk w = {.g = g, .caller = caller, .cb = cb, .data = data};
     struct hf_buf names = {0};
 
-    if (hf_store_level(g->store) < GROUP_LEVEL_LAGS) {
+    if (hf_store_level(g->store) < HF_LEVEL_WHOLE_LAGS) {
         group_offsets_visit(g, cb, data);
         return;
     }
