@@ -109,7 +109,7 @@ def test_the_lag_includes_partitions_without_a_commit():
         node.call("HF.TOPIC", "TRIM", "b", 2, 4)
         node.call("HF.GROUP", "COMMIT", "g", "b", 1, 7)
 
-        def rows(who, *words):
+        def partitions(who, *words):
             found = map(as_map, who.call("HF.GROUP", "OFFSETS", *words))
             return [(row["topic"], row["partition"], row["offset"], row["lag"]) for row in found]
 
@@ -121,13 +121,14 @@ def test_the_lag_includes_partitions_without_a_commit():
             return [as_map(reply)["lag"] for reply in (*plain, nested, script, queued)]
 
         of_b = [("b", 0, -1, 10), ("b", 1, 7, 3), ("b", 2, -1, 6)]
-        assert rows(conn, "g") == of_b[1:2] and rows(conn, "g", "*", "ALL") == of_b and lags(conn) == [19] * 5
+        assert partitions(conn, "g") == of_b[1:2] and partitions(conn, "g", "*", "ALL") == of_b
+        assert lags(conn) == [19] * 5
         topics = b"\0\0\0\0\0\4" + b"".join(len(t).to_bytes(2) + t for t in (b"c", b"none", b"a", b"c"))
         assert Kafka(node.kafka_port).ask(JOIN, 2, "g", 60000, 60000, "", "consumer", [("range", topics)])[1] == 0
-        assert rows(conn, "g", "*", "ALL") == [("a", 0, -1, 10), *of_b, ("c", 0, -1, 10), ("c", 1, -1, 10)]
-        assert rows(conn, "g", "b", "ALL") == of_b and lags(conn) == [49] * 5
+        assert partitions(conn, "g", "*", "ALL") == [("a", 0, -1, 10), *of_b, ("c", 0, -1, 10), ("c", 1, -1, 10)]
+        assert partitions(conn, "g", "b", "ALL") == of_b and lags(conn) == [49] * 5
         ann = new_user(node, node, "ann", "~k", "~group:*", "%R~topic:a", "+@all")
-        assert rows(ann, "g", "*", "ALL") == [("a", 0, -1, 10), of_b[1]] and lags(ann) == [13] * 5
+        assert partitions(ann, "g", "*", "ALL") == [("a", 0, -1, 10), of_b[1]] and lags(ann) == [13] * 5
         shown = json.loads(tool("group", "lag", "g", "b", "--json", *at(node))[1])
         assert [(row["offset"], row["lag"]) for row in shown] == [(None, 10), (7, 3), (None, 6)]
         assert re.search(r"(?m)^c +1 +- +10 +10$", tool("group", "describe", "g", *at(node))[1])

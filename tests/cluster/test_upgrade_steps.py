@@ -32,7 +32,7 @@ def plain(reply):
     return "error" if isinstance(reply, ReplyError) else reply
 
 
-def sql(conn, *words):
+def result(conn, *words):
     reply = answer(conn, "SQL.EXEC", *words)
     return "error" if isinstance(reply, ReplyError) else reply[3]
 
@@ -40,7 +40,7 @@ def sql(conn, *words):
 # ---- The application. With is_corrected, each part follows its step of the page, and must have its former result.
 
 def regulars(conn, is_corrected):
-    return sql(conn, *["TYPES", "t"] * is_corrected, REGULARS, 1)
+    return result(conn, *["TYPES", "t"] * is_corrected, REGULARS, 1)
 
 
 def checkout(conn, is_corrected):
@@ -52,7 +52,7 @@ def checkout(conn, is_corrected):
             answer(conn, *words)
     else:
         in_multi(conn, *commands)
-    return sql(conn, "SELECT count(*) FROM audit")
+    return result(conn, "SELECT count(*) FROM audit")
 
 
 def sell(conn, is_corrected):
@@ -77,7 +77,7 @@ def share(conn, is_corrected):
 
 
 def guest(conn, is_corrected):
-    return sql(conn, ROW % ("ifnull(NULL, 'guest')" if is_corrected else "NULL", 1))
+    return result(conn, ROW % ("ifnull(NULL, 'guest')" if is_corrected else "NULL", 1))
 
 
 def cleanup(conn, is_corrected):
@@ -85,7 +85,7 @@ def cleanup(conn, is_corrected):
                       "CREATE TABLE IF NOT EXISTS items(cart REFERENCES carts ON DELETE CASCADE)",
                       "INSERT INTO items VALUES (1)", *["DELETE FROM carts"] * is_corrected):
         conn.call("SQL.EXEC", statement)
-    return sql(conn, "DROP TABLE carts")
+    return result(conn, "DROP TABLE carts")
 
 
 def publish(conn, is_corrected):
@@ -96,10 +96,11 @@ def publish(conn, is_corrected):
 
 def ordinary(conn, _):
     """No step concerns these."""
-    return [sql(conn, "SELECT count(*) FROM orders WHERE rowid > ?", 1), sql(conn, "TYPES", "i", REGULARS, 1),
+    return [result(conn, "SELECT count(*) FROM orders WHERE rowid > ?", 1), result(conn, "TYPES", "i", REGULARS, 1),
             plain(in_multi(conn, ("SET", "name", "ada"), ("INCR", "name"), ("GET", "name"))),
             plain(in_multi(conn, ("HF.ATOMIC",), ("SQL.EXEC", "DELETE FROM audit"), ("INCR", "name"))),
-            conn.call("EVAL", PRICE % "2.5", 1, "price"), conn.call("GET", "price"), sql(conn, ROW % ("'half'", 0.5)),
+            conn.call("EVAL", PRICE % "2.5", 1, "price"), conn.call("GET", "price"),
+            result(conn, ROW % ("'half'", 0.5)),
             conn.call("HF.TXN", "IF", 1, "VALUE", "name", ">", "a", "THEN", 1, 2, "GET", "half")[:2]]
 
 
@@ -141,14 +142,14 @@ class Application:
                 conn.call("HF.PRODUCE", "t", "VALUE", tiers.value(self.n_records))
                 self.n_records += 1
             tiers.check(conn, 0, self.n_records)
-            assert sql(conn, "DATABASE", "legacy", "SELECT * FROM hf_code") == []
+            assert result(conn, "DATABASE", "legacy", "SELECT * FROM hf_code") == []
             if is_corrected:
                 conn.call("ACL", "SETUSER", "report", "~table:*")
         for user in "default", "acme":
             with self.connect(node, user) as conn:
                 results |= {(user, part): part(conn, is_corrected) for part in (*REPORTS, ordinary)}
         with self.connect(node, "report") as conn:
-            return results | {("report", None): sql(conn, "SELECT count(*) FROM orders")}
+            return results | {("report", None): result(conn, "SELECT count(*) FROM orders")}
 
 
 def test_the_steps_of_the_page():
@@ -159,7 +160,7 @@ def test_the_steps_of_the_page():
         return subprocess.run(["sh", "-ec", commands.replace("sudo ", "")], cwd=store.scratch, env=env, text=True,
                               capture_output=True, stdin=subprocess.DEVNULL, timeout=4 * PATIENCE)
 
-    def succeed(commands, server=HOLDFASTD):
+    def follow(commands, server=HOLDFASTD):
         done = typed(commands, server)
         assert done.returncode == 0, done
         return done
@@ -173,7 +174,7 @@ def test_the_steps_of_the_page():
             assert node.run("--check")[0] == 0
             assert node.stop() == 0
             node.start()
-            succeed(wait, server)
+            follow(wait, server)
             c.settle(password=PASSWORD)
             assert application.run(node) == expected
         assert levels() == {LAST_LEVEL}
@@ -190,7 +191,7 @@ def test_the_steps_of_the_page():
         with Cluster(3, options, binary=old_server()) as c:
             application = Application(c, store)
             expected = application.run(c.nodes[0])
-            succeed(backup, old_server())
+            follow(backup, old_server())
             for commands, server in (install, HOLDFASTD), (downgrade, old_server()), (install, HOLDFASTD):
                 roll(commands, server)
 
@@ -212,14 +213,14 @@ def test_the_steps_of_the_page():
                 wait_for("a segment that is only in the tier", lambda: tiers.segments(conn)[0]["state"] == "remote")
             unconfirmed = typed(finalize, HOLDFASTD)
             assert listed.stdout in unconfirmed.stderr and levels() == {LAST_LEVEL}, unconfirmed
-            succeed(f"{finalize} --yes")
+            follow(f"{finalize} --yes")
             assert levels() == {NEW_LEVEL}
             results = application.run(c.nodes[1])
             assert {key for key in expected if results[key] != expected[key]} == {
                 ("report", None), *((user, part) for user in ("default", "acme") for part in REPORTS)}, results
             assert application.run(c.nodes[2], is_corrected=True) == expected
-            succeed(backup.replace("before", "after"))
-            assert succeed(check).stdout == "No upgrade is held.\n"
+            follow(backup.replace("before", "after"))
+            assert follow(check).stdout == "No upgrade is held.\n"
 
 
 if __name__ == "__main__":
