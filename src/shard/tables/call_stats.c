@@ -84,7 +84,7 @@ struct hf_call_stats {
     struct entries of[KINDS];
     void (*list)(void *data, struct hf_buf *out);
     void *data;
-    uint64_t marked_ms;
+    uint64_t marked_ms, n_databases; /* the latter only grows, and gives id.found of each */
     uint32_t n_spares;
     uint8_t *spares[SPARES_MAX];
 };
@@ -204,6 +204,7 @@ static struct database *add_database(struct hf_call_stats *s, enum kind kind, co
     struct database *d = hf_calloc(1, sizeof *d + id->name.len + 1);
 
     d->id = *id;
+    d->id.found = ++s->n_databases;
     d->id.name = hf_slice(memcpy(d->name, id->name.ptr, id->name.len), id->name.len);
     hf_table_add(&s->of[kind].databases, &d->link, hash_of(s, id));
     return d;
@@ -254,28 +255,32 @@ static struct entry *add_entry(struct hf_call_stats *s, const struct hf_call_dat
 }
 
 /* Returns NULL if the database has been replaced since. */
-static inline struct entry *entry_of(struct hf_call_stats *s, const struct hf_call_database *id,
-                                     const struct note *note, const struct sender *sender)
+static inline struct entry *entry_of(struct hf_call_stats *s, struct hf_call_database *id, const struct note *note,
+                                     const struct sender *sender)
 {
     struct entries *all = &s->of[note->kind];
-    struct database *d = all->last != NULL && is_database(all->last, id) ? all->last : find_database(s, note->kind, id);
+    struct database *d = all->last;
     struct entry *f;
 
-    if (d != NULL && d->id.file != id->file && !hf_pages_is_default(id->name)) {
-        if (id->file < d->id.file)
-            return NULL;
-        for (uint32_t n = d->n_entries; n > 0; n--)
-            remove_entry(all, HF_LIST_FIRST(struct entry, &d->entries, in_database));
-        d = NULL;
+    if (d == NULL || d->id.found != id->found) {
+        d = d != NULL && is_database(d, id) ? d : find_database(s, note->kind, id);
+        if (d != NULL && d->id.file != id->file && !hf_pages_is_default(id->name)) {
+            if (id->file < d->id.file)
+                return NULL;
+            for (uint32_t n = d->n_entries; n > 0; n--)
+                remove_entry(all, HF_LIST_FIRST(struct entry, &d->entries, in_database));
+            d = NULL;
+        }
     }
     f = d != NULL ? find_entry(all, d, note->hash, sender) : NULL;
     f = f != NULL ? f : add_entry(s, id, note, sender);
     all->last = f->database;
+    id->found = f->database->id.found;
     return f;
 }
 
-void hf_call_stats_count(struct hf_call_stats *s, const struct hf_call_database *database,
-                         const struct hf_dispatch_req *req, struct hf_slice notes, uint64_t now_ns, bool has_failed)
+void hf_call_stats_count(struct hf_call_stats *s, struct hf_call_database *database, const struct hf_dispatch_req *req,
+                         struct hf_slice notes, uint64_t now_ns, bool has_failed)
 {
     const struct sender sender = sender_of(req->user), nobody = {.name = hf_slice_str("")};
     uint64_t wait_ns = now_ns - req->started_ns;
@@ -525,7 +530,7 @@ static const struct database *find_current(const struct hf_call_stats *s, enum k
 static bool on_stats(struct hf_command_hook *hook, struct hf_dispatch_req *req)
 {
     const struct hf_call_stats *s = hook->data;
-    struct hf_call_database id = {hf_tables_realm_of(req), hf_sql_stats_database(&req->args), 0};
+    struct hf_call_database id = {hf_tables_realm_of(req), hf_sql_stats_database(&req->args), 0, 0};
     struct hf_reader in = hf_reader(hf_dispatch_reply(req));
     struct hf_reply *out = &req->reply;
     struct hf_consensus_status status;

@@ -22,6 +22,7 @@ struct hf_call_database {
     uint64_t realm;
     struct hf_slice name; /* for clients */
     uint32_t file;        /* a named database with a later one is another database */
+    uint64_t found;       /* private, and 0 at first: saves the search if the struct is used again */
 };
 
 /* A running statement, or the holder of a writer. */
@@ -52,8 +53,8 @@ void hf_call_stats_note_statement(struct hf_buf *notes, const struct hf_engine_s
                                   uint64_t elapsed_ns, uint64_t rows, bool has_failed);
 /* The request ends at now_ns. The time in which none of its statements ran is the wait of the first one. If it has
  * failed as a whole, its successful calls count as errors. */
-void hf_call_stats_count(struct hf_call_stats *s, const struct hf_call_database *database,
-                         const struct hf_dispatch_req *req, struct hf_slice notes, uint64_t now_ns, bool has_failed);
+void hf_call_stats_count(struct hf_call_stats *s, struct hf_call_database *database, const struct hf_dispatch_req *req,
+                         struct hf_slice notes, uint64_t now_ns, bool has_failed);
 
 /* Like hf_tables_reply_top. */
 void hf_call_stats_reply_top(const struct hf_call_stats *s, uint32_t n_max, struct hf_reply *out);

@@ -103,7 +103,8 @@ struct reader {
     enum query_tier tier;
     uint32_t database; /* key_of its name */
     uint64_t started_ms, finished_ns;
-    uint64_t number; /* of its job, in the order of their starts */
+    struct hf_call_database counted; /* that of its finished job */
+    uint64_t number;                 /* of its job, in the order of their starts */
     bool is_busy;
     bool is_overdue; /* its query must yield, and then fails */
     bool is_ahead;   /* its snapshot may be newer than the permissions that its queries got */
@@ -663,11 +664,11 @@ static bool admit_opener(struct reader *reader, const struct hf_query *q)
     return true;
 }
 
-static void count_calls(const struct reader *reader, const struct hf_query *q, bool has_failed)
+static inline void count_calls(struct reader *reader, const struct hf_query *q, bool has_failed)
 {
-    hf_call_stats_count(reader->r->config.call_stats,
-                        &(struct hf_call_database){reader->work.realm, q->database, reader->work.snapshot->file},
-                        q->req, hf_buf_slice(&q->calls), reader->finished_ns, has_failed);
+    reader->counted.name = q->database; /* the earlier requests of the job have ended, with their words */
+    hf_call_stats_count(reader->r->config.call_stats, &reader->counted, q->req, hf_buf_slice(&q->calls),
+                        reader->finished_ns, has_failed);
 }
 
 /* Ends the first request of the query's line. Returns false if that has to run again instead. */
@@ -781,6 +782,8 @@ static void finish_job(struct reader *reader)
         reader->transaction->is_running = false;
     return_unserved(reader);
     reader->finished_ns = r->env->boot_ns(r->env);
+    reader->counted =
+        (struct hf_call_database){.realm = work->realm, .file = work->snapshot ? work->snapshot->file : 0};
     for (struct hf_query *q = reader->queries; q < reader->queries + work->n;)
         q = finish_line(reader, q);
     if (reader->tier != TIER_SHORT) /* a SHORT job serves many users */

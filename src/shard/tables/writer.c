@@ -163,8 +163,8 @@ static void count_calls(const struct hf_sql_writer *s, const struct hf_write *w,
 
     if (w->request.result.calls.len != 0)
         hf_call_stats_count(s->all->call_stats,
-                            &(struct hf_call_database){s->realm.id, s->shown, w->request.sender.database.file}, w->req,
-                            hf_buf_slice(&w->request.result.calls), env->boot_ns(env), has_failed);
+                            &(struct hf_call_database){s->realm.id, s->shown, w->request.sender.database.file, 0},
+                            w->req, hf_buf_slice(&w->request.result.calls), env->boot_ns(env), has_failed);
 }
 
 void hf_sql_writer_answer(struct hf_sql_writer *s, struct hf_write *w, uint64_t index)

@@ -91,6 +91,7 @@ struct hf_engine_caller {
     enum hf_engine_migration migration;
     struct hf_dialect_members voters; /* a statement fails if one of them could not write its table */
     uint64_t wall_ms;                 /* `now`; 0 asks the engine's clock */
+    uint64_t start_ns;                /* for on_statement: when the first statement starts; 0 asks monotonic_ns */
     bool is_nested;              /* part of MULTI or the like: BEGIN, COMMIT, ROLLBACK, SAVEPOINT and RELEASE fail */
     bool is_disk_full;           /* a transaction that makes the database larger fails with SQLITE_FULL */
     bool may_check;              /* PRAGMA integrity_check with an argument gets time for the whole database */

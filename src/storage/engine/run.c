@@ -881,13 +881,14 @@ static void run_counted(struct run *r, struct statement *s)
         return;
     }
     s->is_unshown = true;
-    s->start_ns = e->config.monotonic_ns(e->config.data);
+    s->start_ns = e->caller.start_ns != 0 ? e->caller.start_ns : e->config.monotonic_ns(e->config.data);
     if (s->kind == STATEMENT_CALL)
         show(e, s, sql);
     run_statement(r, s);
     show(e, s, sql); /* it may have failed before it was compiled */
     atomic_store_explicit(&e->shown.is_running, false, memory_order_relaxed);
-    e->caller.on_statement(e->caller.data, &e->shown.is, e->config.monotonic_ns(e->config.data) - s->start_ns,
+    e->caller.start_ns = e->config.monotonic_ns(e->config.data); /* that of the next statement */
+    e->caller.on_statement(e->caller.data, &e->shown.is, e->caller.start_ns - s->start_ns,
                            r->code != NULL   ? 0
                            : s->changes != 0 ? (uint64_t)s->changes
                                              : s->n_rows,
