@@ -343,12 +343,22 @@ static bool may_be_delayed(const struct sim *s, const struct request *r)
            hf_nested_find(r->req.command, &r->req.args, may_change_common_state, (void *)r->req.command);
 }
 
+/* The other shard's leader has not applied the entries that it had when the node reached it. */
+static bool has_not_recovered(const struct sim *s, const struct node *n)
+{
+    for (unsigned k = 1; k < s->n_shards; k++)
+        if (hf_sim_has_nodes(s, s->shards[k]) && n->touch[k].n_rounds <= 1)
+            return true;
+    return false;
+}
+
 /* A shard that has just returned still lacks earlier changes, so the leader does not wait for it. */
 static bool is_unconfirmed(struct sim *s, const struct request *r)
 {
     const struct node *leader = hf_sim_leader_of(s, s->shards[0]);
 
-    return !leader || has_lost_touch(s, leader, r->attempt.ms - hf_min_u64(r->attempt.ms, STEADY_MS));
+    return !leader || has_lost_touch(s, leader, r->attempt.ms - hf_min_u64(r->attempt.ms, STEADY_MS)) ||
+           has_not_recovered(s, leader);
 }
 
 /* Returns TALLIES if there is none. */
