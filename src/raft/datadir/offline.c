@@ -579,6 +579,7 @@ int hf_offline_recover(struct hf_env *env, const struct hf_offline_loop *loop, c
                        uint64_t seed, bool dry_run, const struct hf_offline_advance *advance,
                        struct hf_offline_summary *before, char *why, size_t why_size)
 {
+    bool is_drill = hf_drill_is_copy(env->fs, dir);
     struct hf_member self;
     struct hf_file *lock;
     struct hf_offline_found f;
@@ -600,7 +601,7 @@ int hf_offline_recover(struct hf_env *env, const struct hf_offline_loop *loop, c
     if (rc == 0 && !dry_run)
         rc = recover(env, loop, &f, &self, seed, advance, why, why_size);
     if (rc == 0)
-        describe(&f, &self, advance ? advance->discarded_index : 0, hf_drill_is_copy(env->fs, dir), why, why_size);
+        describe(&f, &self, advance ? advance->discarded_index : 0, is_drill, why, why_size);
     hf_offline_found_free(&f);
     hf_offline_unlock(env->fs, lock);
     return rc;
