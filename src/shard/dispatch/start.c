@@ -533,7 +533,7 @@ static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_fate fate, st
     }
     if (d->foreign)
         hf_foreign_note_index(d->foreign, call->index);
-    else if (d->is_bypassing)
+    else if (d->is_bypassing && fate == HF_PROXY_ANSWERED) /* a closing node loses its calls after its consensus */
         hf_consensus_note_told(d->consensus, lane->term, call->index);
     if (call->wants_mark && hf_resolve_hold(req, fate, reply))
         return;
