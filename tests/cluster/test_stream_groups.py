@@ -283,14 +283,18 @@ def test_streams_of_the_last_release_keep_their_steps_and_then_gain_indexes():
             ("MULTI",), ("SET", "k", "v"), ("DEL", "k"), line.format(key).split(), ("EXEC",)]))[1]
             for line in SEARCHES + CHANGES + more]
 
+    def own_steps(node, keys):
+        """The counter includes the node's periodic reads, which can only add to it."""
+        return list(map(min, *(steps(node, key) for key in keys)))
+
     with Cluster(1, binary=old_server()) as c:
         node = c.nodes[0]
-        old = steps(node, "a")
+        old = own_steps(node, "abc")
         assert node.stop() == 0
         node.binary = HOLDFASTD
         node.start()
         c.settle()
-        new = steps(node, "b")
+        new = own_steps(node, "def")
         assert new == old, (new, old)
         finalize(c.nodes)
         first, second = steps_of(node, "a", SEARCHES), steps_of(node, "a", SEARCHES)
