@@ -461,7 +461,7 @@ STATELESS = spelled_out("""
     hf.unwatch hf.transfer hf.node hf.history hf.hotkeys hf.top hf.space hf.hreplace hf.getv hf.cas hf.atomic hf.txn
     hf.once hf.lock hf.unlock hf.fenced hf.produce hf.member|list,add,remove,promote,demote,replace,spare,accept-loss
     hf.member|choice hf.backup|read,end,point hf.compact|start,status hf.archive|status,base,sync hf.check|start,status
-    hf.mrestore hf.upgrade|finalize,scripts hf.session|open,keepalive,close,info,list
+    hf.mrestore hf.upgrade|finalize,check hf.session|open,keepalive,close,info,list
     hf.lease|grant,keepalive,revoke,attach,info,list hf.tier|keys,status,segments,adopt hf.follow|claim,apply,end,list
     hf.topic|create,alter,delete,trim,restore,replace,list,describe,offsets,seek
     hf.group|commit,offset,offsets,list,describe,reset,delete
