@@ -10,7 +10,7 @@ defect("unfit-certificate-is-used", "R925", "a node takes a certificate that its
        case=CASE + "test_a_node_keeps_its_working_certificate")
 
 defect("kept-certificate-is-ignored", "R926", "a node restarts with the files that it has refused",
-       (NODE, "kept = load_kept(s);", "kept = $kept-certificate-is-ignored ? NULL : load_kept(s);"),
+       (NODE, "  kept = load_kept(s);", "  kept = $kept-certificate-is-ignored ? NULL : load_kept(s);"),
        case=CASE + "test_a_node_keeps_its_working_certificate")
 
 defect("install-reverts-certificates", "R927", "the script install puts old certificates back",
