@@ -52,7 +52,8 @@ struct promise {
 
 struct hf_audit {
     struct promise *promises[BUCKETS];
-    /* Of each pipelined read, at each position of each entry meanwhile: u64 index, u32 position, and the reply. */
+    /* Of each pipelined read, at each position of each entry meanwhile: the address of the shard's model and the index
+     * as u64, the position as u32, and the reply. */
     struct hf_buf views[CLIENTS][PIPELINE_MAX];
     struct hf_plan plan;
 };
@@ -93,6 +94,7 @@ static void note_views(void *data, struct hf_model *m, uint32_t position)
 
             if (r->req.command->flags & HF_CMD_READ && is_modeled(s, r) &&
                 hf_model_read(m, hf_model_index(m), &r->req.args, &reply)) {
+                hf_buf_put_u64(views, (uintptr_t)m);
                 hf_buf_put_u64(views, hf_model_index(m));
                 hf_buf_put_u32(views, position);
                 hf_buf_put_slice(views, hf_buf_slice(&reply.buf));
@@ -427,10 +429,11 @@ static void find_places(const struct sim *s, struct client *c, const struct requ
     if (!is_modeled(s, r) || hf_sim_is_by_suspect(s, r))
         c->batch[r->place].first_place = 0;
     while (hf_reader_left(&in) != 0) {
+        bool is_of_shard = hf_read_u64(&in) == (uintptr_t)r->shard->model;
         uint64_t index = hf_read_u64(&in);
         uint32_t position = hf_read_u32(&in);
 
-        if (!hf_model_equal(flat, hf_read_slice(&in)) || index != r->req.index)
+        if (!hf_model_equal(flat, hf_read_slice(&in)) || !is_of_shard || index != r->req.index)
             continue;
         if (c->batch[r->place].first_place > position)
             c->batch[r->place].first_place = position;
