@@ -335,13 +335,15 @@ def test_gap_closes_listeners():
 
 
 def test_new_leader_and_installed_copy():
-    """In a tenant, a wildcard does not ask for Sentinel's events. A copy of the state is a gap."""
+    """Sentinel's events go to the patterns that match them, also in a tenant. A copy of the state is a gap."""
     only_in_full()
     with Cluster(3, extra=SMALL) as c, logins() as connect:
         a, (node, successor) = new_tenant(c.leader()), c.followers()
-        root, subscriber = (connect(node, name, ("PSUBSCRIBE", "*")) for name in (None, a))
+        wildcards = [connect(node, name, ("PSUBSCRIBE", "*")) for name in (None, a)]
+        subscriber = connect(node, a, ("PSUBSCRIBE", "a*"))
         c.leader().call("HF.TRANSFER", successor.number)
-        assert root.read()[0] == b"pmessage" and are_silent(subscriber)
+        assert [conn.read()[2] for conn in wildcards] == [b"+switch-master"] * 2
+        assert are_silent(subscriber)
         watcher = connect(node, a)
         index = watcher.call("HF.WATCH", "a")
         with frozen(node):
