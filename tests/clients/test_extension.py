@@ -106,9 +106,11 @@ class Application:
         subprocess.run(framework.build, shell=True, cwd=self.dir, env=CLEAN, check=True)
 
     def options(self, where=None, **variables):
+        # Debian's libraries need Debian's interpreters, but an addon needs the Node.js that has built it.
+        debian = "" if self.framework.folder == "node" else "/usr/bin:"
         return {"cwd": self.dir, "text": True, "env": environment(
             where or cluster(), preload=False, HOLDFAST_LINKS=None, LD_LIBRARY_PATH=BUILD,
-            PATH=f"{BUILD}:/usr/bin:{CLEAN['PATH']}", **self.exported, **variables)}
+            PATH=f"{BUILD}:{debian}{CLEAN['PATH']}", **self.exported, **variables)}
 
     def run(self, script, fails=False):
         done = subprocess.run(["sh", "-ec", script], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,

@@ -20,6 +20,7 @@ import os
 import pathlib
 import re
 import select
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -69,7 +70,8 @@ def jdbc(mode):
 
 def node(name, mode, verbs, packages="node-current"):
     script = f"--require {os.path.dirname(LIBRARY)}/holdfast-sqlite.cjs" if mode != "builtin" else ""
-    return Driver(f"node_{name}", f"node {script} {PROGRAMS}/main.mjs {mode}", verbs, is_preloaded=False,
+    program = shutil.which("node")  # It has built the addons. The driver's PATH begins with Debian's programs.
+    return Driver(f"node_{name}", f"{program} {script} {PROGRAMS}/main.mjs {mode}", verbs, is_preloaded=False,
                   build=f"ln -s {HERE}/extension/{packages}/node_modules .")
 
 
