@@ -9,7 +9,7 @@ import struct
 
 import kafka_wire
 import tenants
-from harness import PATIENCE, Cluster, Conn, run_tests, wait_for
+from harness import HAS_LEAK_SANITIZER, PATIENCE, Cluster, Conn, run_tests, wait_for
 from hrana_wire import Stream, execute, refusal
 from operations import LEAN
 from replies import connect_as, outcomes
@@ -30,6 +30,8 @@ def small_pool(*extra):
 
 @contextlib.contextmanager
 def growth_below(node, mib):
+    """AddressSanitizer does not reuse memory for another size, so a growing buffer leaves as much again behind."""
+    mib *= 2 if HAS_LEAK_SANITIZER else 1
     before = node.rss(is_peak=True)
     yield
     assert node.rss(is_peak=True) - before < mib * MIB, (node.rss(is_peak=True) - before) // MIB
