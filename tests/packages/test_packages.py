@@ -70,6 +70,7 @@ def prepare_builder(root):
     # Debian's own GCC is too old. This one is told to use Debian's headers and libraries.
     run(shutil.which("micromamba") or "micromamba", "create", "-y", "-p", f"{root}/opt/gcc", "-c", "conda-forge",
         "--always-copy", "gcc_impl_linux-64=16")
+    os.unlink(*glob.glob(f"{root}/opt/gcc/lib/gcc/*/*/specs"))  # It would add its own directory as an RPATH.
     with open(f"{root}/usr/local/bin/cc", "w", encoding="ascii") as f:
         f.write('#!/bin/sh\nexec /opt/gcc/bin/x86_64-conda-linux-gnu-gcc --sysroot=/ "$@"\n')
     os.chmod(f.name, 0o755)
