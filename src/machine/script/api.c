@@ -46,8 +46,11 @@ static size_t format_number(lua_State *L, char text[NUMBER_BYTES_MAX], lua_Numbe
         return hf_format_int64(text, (int64_t)v);
     if (v != v) /* the machines differ in its sign */
         return (size_t)snprintf(text, NUMBER_BYTES_MAX, "nan");
+    /* A member of the last release does not make this comparison, and must arrive at the same number of steps. */
+    count_for(NULL);
     machine_of(L)->call->has_long_number |=
         (size_t)snprintf(NULL, 0, "%.17g", v) != hf_format_double(text, v, HF_LEVEL_REDIS_8);
+    count_for(machine_of(L)->heap);
     return (size_t)snprintf(text, NUMBER_BYTES_MAX, "%.17g", v);
 }
 
