@@ -118,6 +118,16 @@ def test_the_setting_limits_the_root_and_tenants_without_a_limit_of_their_own():
         assert is_refused(pipeline(large, ("EVAL", LOOP, 0, 4 * LOWEST))[0])
 
 
+def test_the_limit_ends_a_restore_of_several_keys_midway():
+    with Cluster(1) as c:
+        conn = with_jobs(c.leader(), "acme", "MAX-STEPS", LOWEST)
+        dump = conn.call("DUMP", "jobs")
+        restore = ("HF.MRESTORE", "KEEP", *(word for n in range(60) for word in (f"copy{n}", 0, dump)))
+        for request in restore, ("EVAL", "return redis.call(unpack(ARGV))", 0, *restore):
+            assert is_refused(pipeline(conn, request)[0])
+            assert conn.call("KEYS", "*") == [b"jobs"]
+
+
 def test_a_deletion_has_the_limit_too_but_a_flush_has_none():
     with Cluster(1) as c:
         conn = with_jobs(c.leader(), "acme", "MAX-STEPS", LOWEST)

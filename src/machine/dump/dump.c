@@ -282,6 +282,8 @@ static void restore_several(struct hf_apply_ctx *cx, uint8_t flags, struct hf_re
         hf_reply_move(out, &error);
         n_errors++;
     }
+    /* A limit may have ended the loop, and a payload with an unread rest counts as malformed. */
+    (void)hf_read_bytes(in, hf_reader_left(in));
     hf_reply_end(out, mark, 2 * n_errors);
     cx->is_refused = was_refused; /* other keys may have changed */
 }
