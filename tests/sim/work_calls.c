@@ -160,7 +160,7 @@ static void on_called(struct sim *s, struct request *r, enum answer answer, stru
     hf_buf_free(&scratch);
 }
 
-/* A copy may have been dropped, and a stale node may lack the database or its program. */
+/* A copy may have been dropped, and a stale node may lack the database, its program or the end of the upgrade. */
 static void on_looked(struct sim *s, struct request *r, enum answer answer, struct hf_slice reply)
 {
     bool is_copy = r->req.args.n == 4 && hf_slice_is(r->words[2], hf_sim_app_of(r)->copy);
@@ -171,7 +171,8 @@ static void on_looked(struct sim *s, struct request *r, enum answer answer, stru
     if (answer == ANSWER_GIVEN && error.len == 0)
         note_state(s, r, reply, false);
     else if (answer == ANSWER_GIVEN && !((is_copy || is_stale) && has_text(error, "NODATABASE")) &&
-             !(is_stale && has_text(error, "no such function")))
+             !(is_stale && has_text(error, "no such function")) &&
+             !(is_stale && s->is_upgraded && has_text(error, "CALL needs feature level")))
         hf_sim_check_app_error(s, r);
     hf_buf_free(&scratch);
 }

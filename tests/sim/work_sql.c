@@ -101,11 +101,14 @@ static bool has_expired(const struct request *r, const struct hf_step_result *st
            hf_slice_is(step->code, "SQLITE_ABORT") && hf_slice_is(step->message, hf_pages_strerror(HF_E_LIMIT));
 }
 
-static bool ends_with(struct hf_slice text, const char *end)
+/* The message of a function ends with its stack. */
+static bool ends_with(struct hf_slice message, const char *end)
 {
-    size_t n = strlen(end);
+    static const char stack[] = " (stack: ";
+    const uint8_t *cut = memmem(message.ptr, message.len, stack, strlen(stack));
+    size_t len = cut != NULL ? (size_t)(cut - message.ptr) : message.len, n = strlen(end);
 
-    return text.len >= n && memcmp(text.ptr + text.len - n, end, n) == 0;
+    return len >= n && memcmp(message.ptr + len - n, end, n) == 0;
 }
 
 /* A failed sync may lose written bytes, which is damage. */
