@@ -59,6 +59,17 @@ def table_of(path):
         return dict(db.execute("SELECT key, value FROM keys WHERE slot > 0"))
 
 
+def stops_with_runs(node, keys):
+    """A merge continues in the background, and may take the last run before the stop. The node then starts again."""
+    if not has_runs(node):
+        return False
+    assert node.stop() == 0
+    if table_of(node.state_file()) != keys.values:
+        return True
+    node.start().wait_ready()
+    return False
+
+
 def test_crashes_while_runs_are_written_and_merged():
     need_crash_points()
     with Cluster(3, OPTIONS) as c:
@@ -101,7 +112,7 @@ def test_backups_queries_and_compaction_include_the_runs():
         subprocess.run(["zstd", "-qd", f"{c.dir}/backup.zst"], check=True)
         assert table_of(f"{c.dir}/backup") == keys.values
 
-        assert node.stop() == 0 and table_of(node.state_file()) != keys.values
+        keys.change_until("a file with runs", lambda: stops_with_runs(node, keys))
         rows = succeed("sql", node.state_file(), "--json", "SELECT key, value FROM keys JOIN strings USING (key)")
         assert {row["key"].encode(): row["value"].encode() for row in json.loads(rows)} == keys.values
         succeed("inspect", "--dir", node.dir)
