@@ -18,9 +18,9 @@ from harness import HOLDFASTD, Cluster, run_tests, same_digest, wait_for
 from lua_scripts import reply_or_error
 from releases import LAST_LEVEL, level, old_server
 
-SEED, ROUNDS = int(os.environ.get("SEED", "1")), int(os.environ.get("ROUNDS", "3"))
+SEED, ROUNDS = int(os.environ.get("SEED", "1")), int(os.environ.get("ROUNDS", "6"))
 STEPS, COMMANDS_A_ROUND = 1 << 17, 30
-ENDING_STEPS = 64  # by which the two endings of the script may differ
+ENDING_STEPS = 16  # by which the two endings of the script may differ
 # The arguments are the number of idle steps, the ending, and each command after its number of words. A word that Lua
 # would write in the same way is passed as a number.
 SCRIPT = """
@@ -33,7 +33,7 @@ while ARGV[at] do
     redis.pcall(unpack(words))
     at = at + 1 + #words
 end
-for _ = 1, ARGV[1] do end
+string.rep('x', ARGV[1]) -- Unlike a loop, this is counted to the step.
 redis.call('INCR', 'runs')
 if ARGV[2] == 'undo' then error('undone') end
 """

@@ -194,6 +194,8 @@ static void apply_xadd(struct hf_apply_ctx *cx, struct hf_reader *in, struct hf_
         stream_report(cx, HF_OP_XADD);
         (void)stream_apply_trim(&st, &trim);
         stream_report(cx, HF_OP_XTRIM);
+    } else if (stream_repeats_lookups(&st)) {
+        (void)stream_length(&st);
     }
     stream_reply_id(out, id);
 }
