@@ -30,7 +30,6 @@ peer-listen 10.0.0.{n}:17379
 http-listen 10.0.0.{n}:8379
 peers 1=10.0.0.1:17379,2=10.0.0.2:17379,3=10.0.0.3:17379
 peer-secret {secret}
-protected-mode no
 """
 # Python loads SQLite with dlopen, whereas the shell is linked with it. The extension has a hook for each case.
 ORDER = """
