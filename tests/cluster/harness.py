@@ -339,6 +339,8 @@ class Node(Remote):
                                          env=env)
         self.is_starting = True
         self.is_wedged = "HOLDFAST_CRASH_AT" in env or "HOLDFAST_PAUSE_AT" in env  # the stop could reach that point
+        if "HOLDFAST_WRONG_APPLY" in env:
+            self.cluster.expects_divergence = True
         return self
 
     def wait_listening(self):
@@ -474,7 +476,7 @@ class Cluster:
         self.peers = ",".join(f"{i}=127.0.0.1:{self.base + 10000 + i - 1}" for i in range(1, n + 1))
         self.nodes = [Node(self, i) for i in range(1, n + 1)]
         self.former = []  # nodes that are no members any more
-        self.expects_fatal = self.has_kafka = False
+        self.expects_fatal = self.expects_divergence = self.has_kafka = False
         self.password = self.extra[self.extra.index("--requirepass") + 1] if "--requirepass" in self.extra else None
 
     def __enter__(self):
@@ -544,6 +546,8 @@ class Cluster:
     def complaints(self, allows_fatal=False):
         """The lines that report a defect, in the nodes' logs and their rotated copies."""
         signs = ["Sanitizer", "runtime error:"] + ([] if allows_fatal else [" FATAL "])
+        if not self.expects_divergence:  # Such a node repairs itself, after which the digests are equal again.
+            signs += [" kind=outvoted ", " kind=undecided "]
         found = []
         for node in self.nodes + self.former:
             for path in glob.glob(glob.escape(node.log) + "*"):

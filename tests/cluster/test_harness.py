@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
-"""With a leak sanitizer, the harness finds a node that leaks, whatever the test does with its status and log."""
+"""The harness finds a node whose state has diverged. With a leak sanitizer, it also finds one that leaks, whatever the
+test does with its status and log."""
 import contextlib
 import io
 import os
 import shutil
 import subprocess
 
-from harness import HAS_LEAK_SANITIZER, Cluster, Skip, check_sanitizer_reports, run_tests
+from harness import HAS_LEAK_SANITIZER, Cluster, Skip, check_sanitizer_reports, need_crash_points, run_tests, wait_for
 
 # Several blocks, because a stale pointer on the stack could hide one.
 LEAK = """#include <stdlib.h>
@@ -46,6 +47,18 @@ def test_the_end_of_a_cluster_finds_a_leak():
     shutil.rmtree(c.dir)
 
 
+def test_the_end_of_a_cluster_finds_a_divergence_that_was_repaired():
+    need_crash_points()
+    c = Cluster(3)
+    c.node(3).env["HOLDFAST_WRONG_APPLY"] = "wrong"
+    with fails_with("kind=outvoted"), c:
+        c.expects_divergence = False
+        c.leader().call("SET", "k", "wrong")
+        wait_for("the repair", lambda: c.node(3).counter('repairs_total{kind="state"}') == 1)
+        c.same_digest()
+    shutil.rmtree(c.dir)
+
+
 def test_a_leak_is_found_without_the_status_and_the_log():
     with leaking_cluster() as c:
         c.node(1).stop()
@@ -55,4 +68,5 @@ def test_a_leak_is_found_without_the_status_and_the_log():
 
 
 if __name__ == "__main__":
-    run_tests([test_the_end_of_a_cluster_finds_a_leak, test_a_leak_is_found_without_the_status_and_the_log])
+    run_tests([test_the_end_of_a_cluster_finds_a_leak, test_the_end_of_a_cluster_finds_a_divergence_that_was_repaired,
+               test_a_leak_is_found_without_the_status_and_the_log])
