@@ -97,14 +97,16 @@ defect("token-rises-while-held", "R1", "the token of a lock rises when its holde
 
 defect("keys-outlive-their-lease", "R4", "keys outlive their lease",
        ("src/storage/store/leases.c", "    return l && !l->g.is_ended;",
-        "    if (l && $lease-ends-by-node && hf_defect_is_odd(t) && l->g.expires_at_ms % 5 == 0)\n"
+        "    if (l && $lease-ends-by-node && hf_defect_is_odd(t))\n"
         "        return false;\n"
         "    return l && (!l->g.is_ended || $keys-outlive-their-lease);"),
        ("src/storage/store/internal.h", "    return lease && !lease->is_ended;",
+        "    if (lease && $lease-ends-by-node && hf_defect_is_odd(&s->leases))\n"
+        "        return false;\n"
         "    return lease && (!lease->is_ended || $keys-outlive-their-lease);"),
        case="schedules test_r04_all_keys_of_a_lease_end_together")
 
-defect("lease-ends-by-node", "R4 I2", "a node judges the end of a lease by its own clock",
+defect("lease-ends-by-node", "R4 I2", "the nodes disagree on whether a lease has ended",
        case="schedules test_r04_keys_end_with_their_lease")
 
 defect("ended-lease-kept-alive", "R4", "a lease that has ended is kept alive",

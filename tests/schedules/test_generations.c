@@ -9,6 +9,12 @@
 
 #define DUE_KEYS (HF_APPLY_EXPIRE_BASE + 80)
 
+/* As after an eviction, the database must then be consulted for a key that is not cached. */
+static void forget_completeness(const struct node *n)
+{
+    store_of(n)->cache.has_all_keys = false;
+}
+
 static void lose_power(struct sim *s, struct node *n)
 {
     story_crash(s, n);
@@ -52,9 +58,10 @@ START_TEST(test_s01_keys_change_while_the_writer_has_them)
         writer_freeze(s, n);
         was_at_work = writer_steps(s, n, after);
         story_ask(s, 0, changes[_i].change);
-        do
+        do {
+            forget_completeness(n);
             ck_assert_str_eq(story_ask_at(s, n, "MGET old both new gone"), changes[_i].values);
-        while (writer_step(s, n));
+        } while (writer_step(s, n));
         writer_verify(s, n);
         ck_assert_int_eq(writer_query(n, "SELECT count(*) FROM keys"), changes[_i].n_rows);
     }
@@ -291,9 +298,10 @@ START_TEST(test_s15_the_log_of_the_database_begins_again_beside_reads)
         ck_assert_int_lt(longest, (20 << 20) / (int)STORE_PAGE_BYTES);
         change_a_mebibyte(s);
         writer_freeze(s, n);
-        do
+        do {
+            forget_completeness(n);
             ck_assert_str_eq(story_askf(s, 0, "GET absent%u", n_reads++), "(nil)");
-        while (writer_step(s, n));
+        } while (writer_step(s, n));
     }
     ck_assert_int_gt(longest, (12 << 20) / (int)STORE_PAGE_BYTES);
     story_end(s);

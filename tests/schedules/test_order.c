@@ -70,19 +70,22 @@ END_TEST
 /* SET a 1; GET a without waiting: disks are slow, so a round of pings is over long before the write is committed. */
 START_TEST(test_r02_a_read_sees_the_write_before_it)
 {
+    /* The leader runs the first at its place in the entry. The second must wait for the write. */
+    static const char *const reads[] = {"GET a", "EVAL_RO return(redis.call('GET',KEYS[1])) 1 a"};
     struct sim *s = story_of(3, 201);
     struct node *l = story_leader(s, NULL, 1000), *at[2] = {l, story_other(s, l, NULL)};
 
-    for (unsigned i = 0; i < 2; i++) {
+    s->has_no_model = true;
+    for (unsigned i = 0; i < 4; i++) {
         struct story_answer write, read;
         char text[32];
 
         snprintf(text, sizeof text, "SET a %u", i + 1);
-        story_connect(s, 0, at[i]);
+        story_connect(s, 0, at[i % 2]);
         for (unsigned k = 0; k < 3; k++)
             story_hang(s, &s->nodes[k], "hf-journal", 60);
         story_send(s, 0, text, &write);
-        story_send(s, 0, "GET a", &read);
+        story_send(s, 0, reads[i / 2], &read);
         story_await(s, &read, 2000);
         ck_assert(write.is_done);
         ck_assert_str_eq(write.text, "OK");

@@ -78,6 +78,7 @@ START_TEST(test_sql_a_write_that_was_built_on_a_declined_one_runs_again)
     story_run(s, 5);
     sql_send(s, 1, "INSERT INTO t VALUES ('b', (SELECT count(*) FROM t)) RETURNING v", &a[1]);
     sql_send(s, 1, "INSERT INTO t VALUES ('a', (SELECT count(*) FROM t)) RETURNING v", &a[2]);
+    story_run(s, 10); /* The writes must be proposed first, because those after an opening wait for its confirmation. */
     sql_send(s, 2, "BEGIN|SELECT count(*) FROM t WHERE v = 1 AND k = 'a'", &a[3]);
     expect(s, &a[0], "ERR");
     story_await(s, &a[3], 1000);

@@ -71,6 +71,7 @@ static void check_change(struct hf_store *s, enum change change)
 {
     unsigned n = 0;
 
+    s->cache.has_all_keys = false; /* as after an eviction, so that the database is consulted */
     for (unsigned i = 0; i < KEYS; i++) {
         const char *value = value_of(s, keys[i]), *expected = "3";
 
