@@ -238,6 +238,30 @@ START_TEST(test_the_first_write_after_a_long_pause_gets_its_reply)
 }
 END_TEST
 
+/* R1000: a member has no marks from before the first split. If the leader has not applied that entry yet, its applied
+ * index would precede them. */
+START_TEST(test_a_new_link_begins_at_the_committed_index)
+{
+    struct scene c = begin(7);
+    struct story_answer a;
+    uint64_t index = hf_consensus_last_index(story_member(c.leader)) + 1;
+
+    story_cut(c.s, c.origin, c.heir); /* they would report their own index */
+    story_cut(c.s, c.origin, c.third);
+    story_hang(c.s, c.leader, "hf-state", 400);
+    story_connect(c.s, 1, c.leader);
+    story_send(c.s, 1, "INCR {a}n", &a);
+    story_until(c.s, 1, applied(c.heir) >= index);
+    link_of(&c)->foreign.index = 0;
+    break_link(&c);
+    story_until(c.s, 1, link_of(&c)->foreign.index != 0);
+    ck_assert_uint_lt(applied(c.leader), index);
+    ck_assert_uint_ge(link_of(&c)->foreign.index, index);
+    expect(&c, &a, "2");
+    end(&c, "2");
+}
+END_TEST
+
 /* R1001: each transaction has a reply of 200 KB. The last reply is too large to be kept. */
 START_TEST(test_a_shard_keeps_a_bounded_amount_of_replies)
 {
@@ -304,6 +328,7 @@ TCase *shard_outcome_cases(void)
     tcase_add_test(tc, test_a_restarted_shard_does_not_deny_a_write);
     tcase_add_test(tc, test_a_restarted_leader_leaves_the_answer_to_its_successor);
     tcase_add_test(tc, test_the_first_write_after_a_long_pause_gets_its_reply);
+    tcase_add_test(tc, test_a_new_link_begins_at_the_committed_index);
     tcase_add_test(tc, test_a_shard_keeps_a_bounded_amount_of_replies);
     tcase_add_test(tc, test_a_write_to_a_recovered_shard_is_not_sent_again);
     tcase_add_test(tc, test_a_write_to_a_shard_without_a_majority_is_unknown_in_time);

@@ -62,12 +62,15 @@ static void encode_view(struct hf_view *view, struct hf_buf *out)
 }
 
 /* A guest finds the outcome of a lost write in the entries after the last index that it knew when it sent the write.
- * Only the recent ones are available for that (dispatch/witness.c). */
+ * Only the recent ones are available for that (dispatch/witness.c), and none from before the first split. The
+ * guest may have applied that split before this node has, so the applied index would not do. */
 static void send_index(const struct hf_mesh *m, struct hf_link *link)
 {
+    struct hf_consensus_status status;
     uint8_t bytes[8];
 
-    hf_store_u64(bytes, hf_state_applied_index(m->parts.state));
+    hf_consensus_status(m->parts.consensus, &status);
+    hf_store_u64(bytes, status.commit_index);
     hf_mesh_send(link, MESSAGE_INDEX, hf_slice(bytes, sizeof bytes));
 }
 
