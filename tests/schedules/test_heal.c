@@ -363,6 +363,31 @@ START_TEST(test_the_source_is_hurried_only_if_its_commit_takes_long)
 }
 END_TEST
 
+static bool has_received_a_copy(const struct node *n)
+{
+    struct hf_snapshot_info info;
+
+    for (uint64_t index = 1; index <= hf_consensus_last_index(story_member(n)); index++)
+        if (hf_snapshots_received(n->node->snapshots, index, hf_consensus_term(story_member(n)), &info))
+            return true;
+    return false;
+}
+
+/* The leader's request to install a copy takes the file, even if the core then finds that it has those entries. */
+START_TEST(test_a_repair_fetches_again_when_its_copy_is_gone)
+{
+    struct sim *s = story_new(7150);
+    struct node *bad = begin_with_a_verdict(s, 3);
+
+    allow_repair(s, bad);
+    while (!has_received_a_copy(bad))
+        ck_assert(story_step(s) && is_bad(s, bad));
+    ck_assert_ptr_nonnull(hf_snapshots_take(bad->node->snapshots));
+    story_wait(s, is_repaired, bad, 15000, "repair");
+    story_end(s);
+}
+END_TEST
+
 START_TEST(test_a_state_that_was_full_is_repaired)
 {
     struct sim *s = story_new(7880);
@@ -607,6 +632,7 @@ TCase *heal_cases(void)
     tcase_add_test(tc, test_r73_the_verdict_survives_a_power_loss);
     tcase_add_test(tc, test_a_repair_is_counted_although_its_record_fails_before_a_power_loss);
     tcase_add_test(tc, test_the_source_is_hurried_only_if_its_commit_takes_long);
+    tcase_add_test(tc, test_a_repair_fetches_again_when_its_copy_is_gone);
     tcase_add_test(tc, test_a_state_that_was_full_is_repaired);
     return tc;
 }
