@@ -577,7 +577,8 @@ static bool was_read_elsewhere(struct sim *s, struct request *r, struct hf_slice
     if (hf_slice_is(r->words[0], "SQL.RUN") && !continues_sql_transaction(r) && !hf_sql_seems_to_defer(&r->req.args))
         return false;
     is_read = !is_modeled(s, r) || (hf_model_read(r->shard->model, r->req.index, &r->req.args, &expected) &&
-                                    (hf_model_equal(flat, hf_buf_slice(&expected.buf)) || hf_sim_is_by_suspect(s, r)));
+                                    (hf_model_equal(flat, hf_buf_slice(&expected.buf)) ||
+                                     (hf_sim_is_by_suspect(s, r) && !find_unclaimed(r, r->req.index, flat, false))));
     hf_reply_free(&expected);
     if (is_read && r->req.command->flags & HF_CMD_MAY_READ) /* or a write without an effect, anywhere in that entry */
         r->client->batch[r->place].first_place = 0;

@@ -10,6 +10,7 @@
  * Damaged files are in faults_damage.c. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "consensus/internal.h"
 #include "sim/sim.h"
 
 #include <inttypes.h>
@@ -145,6 +146,16 @@ static void fill(struct sim *s, struct node *n)
     hf_sim_disk_limit(hf_sim_disk_of(n), hf_sim_disk_used(hf_sim_disk_of(n)) + left);
 }
 
+/* An excused member receives the log in order to reach its deletions, and the entries may not fit (R932). */
+static void watch_catching_up(struct sim *s, struct node *n)
+{
+    const struct node *leader = n->node && n->disk_trouble.full_until_ms != 0 ? hf_sim_leader_of(s, n->shard) : NULL;
+    const struct hf_other *o = leader ? hf_consensus_other(hf_replica_consensus(leader->node), n->id) : NULL;
+
+    if (o && o->room.excused_ms != 0 && o->room.catch_up_index > hf_consensus_last_index(hf_replica_consensus(n->node)))
+        n->disk_trouble.is_crammed = true;
+}
+
 static void make_room(struct sim *s, struct node *n)
 {
     if (n->disk_trouble.full_until_ms == 0 ||
@@ -209,6 +220,7 @@ void hf_sim_disk_turn(struct sim *s)
 
     for (unsigned i = 0; i < s->n_all && !s->is_broken; i++) {
         check_failures(s, &s->nodes[i]);
+        watch_catching_up(s, &s->nodes[i]);
         make_room(s, &s->nodes[i]);
         keep_slow(s, &s->nodes[i]);
         if (s->is_healing && hf_sim_disk_of(&s->nodes[i]))

@@ -643,6 +643,7 @@ struct sim {
     struct {
         struct hf_buf elements; /* bits of enum element, by value */
         uint64_t n_unsure;      /* elements that may have reached no client */
+        uint64_t n_doubted;     /* those that a suspect has handed out, in a reply that the audit withholds */
     } waits;
     struct {
         struct hf_buf entries;                        /* bits of enum entry_state, by value */

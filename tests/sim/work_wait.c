@@ -49,7 +49,9 @@ static void on_taken(struct sim *s, struct request *r, enum answer answer, struc
     uint8_t *state;
     int64_t value;
 
-    if (answer == ANSWER_UNKNOWN)
+    if (answer == ANSWER_UNKNOWN && hf_reply_first_tag(hf_buf_slice(&r->req.reply.buf)) == HF_REPLY_ARRAY)
+        s->waits.n_doubted++;
+    else if (answer == ANSWER_UNKNOWN)
         s->waits.n_unsure++;
     if (answer != ANSWER_GIVEN || hf_read_u8(&in) != HF_REPLY_ARRAY)
         return;
@@ -140,7 +142,7 @@ static void find_elements(struct sim *s, unsigned queue)
 void hf_sim_check_waits(struct sim *s)
 {
     const struct hf_buf *all = &s->waits.elements;
-    uint64_t n_unsure = 0;
+    uint64_t n_unsure = s->waits.n_doubted;
     uint64_t n_missing = 0, missing = 0;
 
     /* As long as no node ended, also for good, all that somebody may have got comes back. */
