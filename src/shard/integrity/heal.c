@@ -257,6 +257,8 @@ void hf_heal_on_answer(struct hf_healer *h, uint64_t member, const struct hf_hea
 {
     if (h->phase != HF_HEAL_FETCHING || member != h->fetch.source || m->attempt != h->fetch.attempt)
         return;
+    /* The source does not learn that a delivered copy is gone: the leader's request to install one may take it in
+     * vain. So once the transfer has begun, only this node's own progress counts. */
     if (m->transfer == HF_HEAL_SENDING && !h->fetch.has_arrived)
         h->fetch.alive_ms = hf_heal_now(h);
     else if (m->transfer == HF_HEAL_SEND_FAILED)
@@ -314,17 +316,12 @@ static void on_placed(void *data, const char *path)
     h->events.on_placed(h->events.data, path);
 }
 
-static bool has_copy(const struct hf_healer *h, struct hf_snapshot_info *info)
-{
-    return h->fetch.has_arrived && hf_snapshots_received(h->parts.snapshots, h->fetch.index, h->fetch.term, info);
-}
-
 /* The copy may be ahead of this node's journal, which then catches up first. */
 static void place_copy(struct hf_healer *h)
 {
     struct hf_snapshot_info info;
 
-    if (!has_copy(h, &info))
+    if (!h->fetch.has_arrived || !hf_snapshots_received(h->parts.snapshots, h->fetch.index, h->fetch.term, &info))
         return;
     if (h->is_working || h->wants_aside || hf_consensus_may_switch(h->parts.consensus, info.index) != 0)
         return;
@@ -346,21 +343,18 @@ static bool is_receiving(const struct hf_healer *h)
     return false;
 }
 
-/* A transfer that stalls is ended by its own time limit. Once it has begun, the source's word no longer counts, because
- * the source does not learn that a delivered copy is gone: the leader's request to install one may take it in vain. */
+/* A transfer that stalls is ended by its own time limit. */
 static void watch_fetch(struct hf_healer *h)
 {
     const struct hf_heal_member *m = hf_heal_member(h, h->fetch.source);
     uint64_t now_ms = hf_heal_now(h);
-    struct hf_snapshot_info info;
 
     if (!h->parts.policy->is_enabled) {
         end_fetch(h, HF_HEAL_WAITING);
     } else if (m && m->condition != HF_HEAL_SOUND) {
         h->fetch.is_tainted = h->fetch.has_arrived;
         fail_fetch(h, "its own state is not intact");
-    } else if ((is_receiving(h) || has_copy(h, &info)) &&
-               (m || h->fetch.source == hf_consensus_leader(h->parts.consensus))) {
+    } else if (is_receiving(h) && (m || h->fetch.source == hf_consensus_leader(h->parts.consensus))) {
         h->fetch.alive_ms = now_ms;
     } else if (now_ms - h->fetch.alive_ms >= (m ? SOURCE_SILENT_MS : HF_HEAL_WORD_MS)) {
         fail_fetch(h, !m                     ? "it does not respond"
