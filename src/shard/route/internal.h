@@ -54,7 +54,6 @@ struct hf_router {
 
 struct hf_route {
     struct hf_router *router;
-    uint64_t realm; /* realm.h */
     struct hf_lane *own;
     struct hf_lane **lanes; /* by shard, except for `own`; allocated with the first */
     uint32_t n_lanes;       /* above the highest in use */

@@ -16,9 +16,7 @@
 #include "command/stored_map.h"
 #include "dispatch/describe.h"
 #include "dispatch/node.h"
-#include "dispatch/realm.h"
 #include "route/internal.h"
-#include "route/realm.h"
 
 /* Clients of the cluster port do not retry NOLEADER, so they wait longer by the time after which a split is canceled.
  * TRYAGAIN would not do: some do not retry that either, and a retry changes the order of a pipeline. */
@@ -71,7 +69,7 @@ static void reroute(void *data, struct hf_dispatch_req *req)
 
 static struct hf_lane *open_lane(struct hf_route *route, struct hf_dispatcher *d)
 {
-    struct hf_lane *lane = hf_lane_bind(hf_lane_fail_fast(hf_lane_open(d)), route->realm);
+    struct hf_lane *lane = hf_lane_fail_fast(hf_lane_open(d));
 
     hf_dispatcher_set_reroute(d, reroute, route->router);
     hf_lane_set_owner(lane, &route->owner);
@@ -411,6 +409,7 @@ static bool start_sharded(struct hf_route *route, const struct hf_map *map)
     return groups_have_lags(route) ? groups_start(route) : route_start_in_slot(route, map, slot);
 }
 
+/* A tenant's command goes to the shard of its realm's slot, whatever its keys are. */
 static bool start_in_realm(struct hf_route *route, const struct hf_map *map)
 {
     uint32_t slot = hf_realm_slot(route->first->context.carrier.realm);
@@ -604,14 +603,12 @@ void hf_route_submit(struct hf_route *route, struct hf_dispatch_req *req)
 {
     req->routed.seq = ++route->seq;
     req->routed.deadline_ms = 0;
-    if (hf_command_may_cross_slots(req->command) && (route->realm | req->context.carrier.realm) == 0)
+    if (hf_command_may_cross_slots(req->command) && req->context.carrier.realm == 0)
         check_crossing(route->router, req);
     if ((route->layout | route->router->layout) == 0 && route->first == NULL) { /* parts outlast a canceled split */
         hf_lane_submit(route->own, req);
         return;
     }
-    if (route->realm != 0)
-        req->context.carrier.realm = route->realm;
     if ((req->command->op == HF_OP_ONCE || (req->command->flags & HF_CMD_SQL)) && req->context.carrier.realm == 0)
         route_sessions_note(route->router, req);
     if (req->user)
@@ -626,20 +623,6 @@ void hf_route_submit_to(struct hf_route *route, uint32_t shard, struct hf_dispat
     req->routed.seq = ++route->seq;
     req->routed.deadline_ms = 0;
     hf_lane_submit(route_lane(route, shard), req);
-}
-
-void hf_route_bind(struct hf_route *route, uint64_t realm)
-{
-    route->realm = realm;
-    (void)hf_lane_bind(route->own, realm);
-    for (uint32_t i = 0; i < route->n_lanes; i++)
-        if (route->lanes[i])
-            (void)hf_lane_bind(route->lanes[i], realm);
-}
-
-uint64_t hf_route_realm(const struct hf_route *route)
-{
-    return route->realm;
 }
 
 void hf_route_set_guard(struct hf_route *route, enum hf_clearance (*guard)(struct hf_dispatch_req *req))

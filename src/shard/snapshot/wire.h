@@ -64,7 +64,6 @@
 
 #define HF_COPY_CONFIGURATION_MAX (64u << 10)
 #define HF_COPY_WHY_MAX           200u
-#define HF_COPY_DATA_HEADER       16u /* the bytes of a DATA message before its data */
 #define HF_COPY_PAGE_BLOCKS       4096u
 #define HF_COPY_BLOCK_BYTES_MAX   (UINT32_C(1) << 31) /* more than any entry can append */
 

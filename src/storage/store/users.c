@@ -44,11 +44,6 @@ struct hf_users_room hf_store_users_limit(struct hf_store *s)
     return (struct hf_users_room){HF_MANY_USERS_MAX, HF_MANY_USERS_BYTES_MAX};
 }
 
-uint32_t hf_store_tenant_count(const struct hf_store *s)
-{
-    return s->settings.scripts.tenants_room.n;
-}
-
 struct user_visit {
     void (*cb)(void *data, struct hf_slice name, struct hf_slice text);
     void *data;

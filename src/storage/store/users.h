@@ -29,6 +29,5 @@ void hf_store_account_visit(struct hf_store *s, void (*cb)(void *data, struct hf
 /* Visits the records, beginning at this tenant, until cb returns false. The names are without the mark. */
 void hf_store_tenant_visit(struct hf_store *s, struct hf_slice from,
                            bool (*cb)(void *data, struct hf_slice name, struct hf_slice text), void *data);
-uint32_t hf_store_tenant_count(const struct hf_store *s);
 
 #endif
