@@ -77,8 +77,6 @@ void hf_histogram_since_mark(const struct hf_histogram *h, struct hf_histogram *
 /* Appends all metrics in the Prometheus text format 0.0.4, in order of registration and grouped by name. A histogram
  * whose name ends in _seconds is reported in seconds, and any other in microseconds. */
 void hf_stats_prometheus(struct hf_stats *st, struct hf_buf *out);
-/* The same, for the metrics whose names have this prefix. */
-void hf_stats_prometheus_of(struct hf_stats *st, const char *prefix, struct hf_buf *out);
 
 /* Registered by consensus. INFO and `holdfast status` also use it. */
 #define HF_METRIC_CLOCK      "clock_ahead_ms"

@@ -87,12 +87,11 @@ bool hf_reply_expect(struct hf_reply *r, size_t bytes);
 void hf_reply_free(struct hf_reply *r);
 
 /* Error texts shared by several handlers or folders, identical to those of Redis where it has them. */
-#define HF_ERR_SYNTAX       "ERR syntax error"
-#define HF_ERR_NOT_INTEGER  "ERR value is not an integer or out of range"
-#define HF_ERR_NOT_FLOAT    "ERR value is not a valid float"
-#define HF_ERR_OUT_OF_RANGE "ERR value is out of range"
-#define HF_ERR_WRONGTYPE    "WRONGTYPE Operation against a key holding the wrong kind of value"
-#define HF_ERR_NO_SUCH_KEY  "ERR no such key"
+#define HF_ERR_SYNTAX      "ERR syntax error"
+#define HF_ERR_NOT_INTEGER "ERR value is not an integer or out of range"
+#define HF_ERR_NOT_FLOAT   "ERR value is not a valid float"
+#define HF_ERR_WRONGTYPE   "WRONGTYPE Operation against a key holding the wrong kind of value"
+#define HF_ERR_NO_SUCH_KEY "ERR no such key"
 
 /* Whether the bytes are exactly one well-formed value, nested at most 32 deep. For replies from other nodes. */
 bool hf_reply_is_valid(struct hf_slice flat);
