@@ -10,6 +10,7 @@ import urllib.request
 from harness import PATIENCE, Skip, free_ports, wait_for
 
 TOKEN = "of-this-test"
+START_PATIENCE = 5 * PATIENCE  # the start needs many seconds of processor time, which other suites may be using
 UNVERIFIED = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # the certificates are made at the start
 UNVERIFIED.check_hostname, UNVERIFIED.verify_mode = False, ssl.CERT_NONE
 
@@ -52,8 +53,9 @@ class ApiServer:
                        "users": [{"name": "test", "user": {"token": TOKEN}}],
                        "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}, f)
         try:
-            wait_for("the API server", lambda: self.request("/api/v1/namespaces/default"), every=0.2)
-            wait_for("its health", self.is_healthy, every=0.2)  # the controller manager gives up after 10 s
+            wait_for("the API server", lambda: self.request("/api/v1/namespaces/default"), START_PATIENCE, every=0.2)
+            # The controller manager gives up after 10 s.
+            wait_for("its health", self.is_healthy, START_PATIENCE, every=0.2)
         except AssertionError:
             self.__exit__()
             raise
