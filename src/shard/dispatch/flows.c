@@ -67,8 +67,11 @@ void hf_flows_alternate(struct turns *t, struct alternation *a, uint64_t party)
     a->last = party;
 }
 
+/* Blocked calls count only against further ones. Otherwise they could exclude the write for which they wait. */
 bool hf_flows_is_light(struct hf_dispatch_req *req)
 {
-    req->turn.flow = &req->lane->turn.sharer->flows[hf_costs_kind(req->command)];
-    return req->turn.flow->forwarded_bytes < LIGHT_BYTES;
+    struct hf_flow *flow = &req->lane->turn.sharer->flows[hf_costs_kind(req->command)];
+
+    req->turn.flow = flow;
+    return flow->forwarded_bytes[false] + (req->waiter != NULL ? flow->forwarded_bytes[true] : 0) < LIGHT_BYTES;
 }

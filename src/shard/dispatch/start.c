@@ -524,7 +524,7 @@ static void on_forwarded(struct hf_proxy_call *call, enum hf_proxy_fate fate, st
 
     HF_ASSERT(req->state == REQ_STARTED && lane->kind == KIND_FORWARDED);
     count_answered(d, lane->node_id, lane->term);
-    req->turn.flow->forwarded_bytes -= call->bytes;
+    req->turn.flow->forwarded_bytes[req->waiter != NULL] -= call->bytes;
     if (req->context.trace != 0)
         hf_dispatch_trace_stage(req, HF_TRACE_FORWARD);
     if (d->wait_link.n != 0) {
@@ -676,7 +676,7 @@ enum hf_wait hf_dispatch_forward(struct hf_dispatcher *d, struct hf_lane *lane, 
         count_forwarded(d, leader, term);
         if (req->op.call.wants_mark)
             hf_watch_begin(d, req);
-        req->turn.flow->forwarded_bytes += req->op.call.bytes;
+        req->turn.flow->forwarded_bytes[req->waiter != NULL] += req->op.call.bytes;
         req->turn.sent_ns = d->turns.now_ns;
         req->term = term;
         lane->forwarded_to = leader;

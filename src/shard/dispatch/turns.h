@@ -39,7 +39,7 @@ struct hf_flow {
     uint64_t charged_ns;
     struct load load;
     uint64_t n_ended;
-    uint64_t forwarded_bytes;
+    uint64_t forwarded_bytes[2]; /* of the unanswered calls; [true] has those that may block */
 };
 
 /* A user, or the node itself. It exists while a lane or a command refers to it. */

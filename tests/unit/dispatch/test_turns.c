@@ -656,6 +656,35 @@ START_TEST(test_a_quiet_user_is_forwarded_beside_a_full_window)
 }
 END_TEST
 
+START_TEST(test_a_push_is_forwarded_beside_a_window_full_of_pops)
+{
+    struct hf_lane *lanes[N_BUSY], *pusher;
+    uint32_t n;
+
+    lead(0);
+    role(HF_ROLE_FOLLOWER, 2, 2);
+    for (unsigned i = 0; i < N_BUSY; i++) {
+        struct request *r = new_request("blpop q 0");
+
+        r->words[1] = hf_slice(value, 200000);
+        r->req.user = hf_rights_find(begin_rights, hf_slice_str("busy"));
+        lanes[i] = hf_lane_open(d);
+        hf_lane_submit(lanes[i], &r->req);
+    }
+    test_env_turn(&te);
+    n = to2.sent;
+    ck_assert_uint_lt(n, N_BUSY);
+    pusher = hf_lane_open(d);
+    send_as(pusher, "busy", "rpush q v", 200000);
+    test_env_turn(&te);
+    ck_assert_uint_eq(to2.sent, n + 1);
+    hf_lane_close(pusher, release);
+    for (unsigned i = 0; i < N_BUSY; i++)
+        hf_lane_close(lanes[i], release);
+    end();
+}
+END_TEST
+
 START_TEST(test_slow_reads_of_one_user_do_not_fill_the_queue_of_the_state)
 {
     struct hf_lane *lane, *quiet;
@@ -953,6 +982,7 @@ TCase *turns_case(void)
     tcase_add_test(tc, test_a_quiet_user_waits_for_two_budgets_at_most);
     tcase_add_loop_test(tc, test_a_spent_budget_counts_in_the_turn_of_its_user, 0, 2);
     tcase_add_test(tc, test_a_quiet_user_is_forwarded_beside_a_full_window);
+    tcase_add_test(tc, test_a_push_is_forwarded_beside_a_window_full_of_pops);
     tcase_add_test(tc, test_slow_reads_of_one_user_do_not_fill_the_queue_of_the_state);
     tcase_add_test(tc, test_large_gets_of_one_user_do_not_fill_the_queue_of_the_state);
     tcase_add_test(tc, test_sql_is_charged_with_what_it_adds_to_the_log);
