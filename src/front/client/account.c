@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/stint.h"
 #include "value/claim.h"
 
 #include <inttypes.h>
@@ -61,12 +62,16 @@ static bool is_passing(struct hf_account *a, uint64_t now_ms)
            (a->ops->is_busy != NULL && a->ops->is_busy(a));
 }
 
-static void survey(struct hf_clients *clients)
+/* Returns the number of accounts. */
+static size_t survey(struct hf_clients *clients)
 {
+    size_t n = 0;
+
     clients->pool.surveyed_ms = now_of(clients);
     clients->pool.passing_bytes = 0;
     hf_tally_clear(&clients->pool.held);
     HF_LIST_EACH (struct hf_account, a, &clients->pool.accounts, in_clients) {
+        n++;
         hf_account_measure(a);
         if (a->holder.known_bytes == 0)
             continue;
@@ -74,6 +79,7 @@ static void survey(struct hf_clients *clients)
         clients->pool.passing_bytes += is_passing(a, clients->pool.surveyed_ms) ? a->holder.known_bytes : 0;
     }
     clients->pool.top = clients->pool.held.total != 0 ? hf_tally_top(&clients->pool.held) : 0;
+    return n;
 }
 
 /* ---- paying --------------------------------------------------------------------------------------- */
@@ -198,19 +204,25 @@ static void stop_waiting(struct hf_account *a)
         clients->env->timer_stop(clients->env, &clients->pool.poll);
 }
 
+/* Each decision needs a survey, and all waits can become useless at once, so a crowd is decided in stints. */
 static void on_poll(struct hf_timer *timer)
 {
     struct hf_clients *clients = timer->data;
+    struct hf_stint stint = {0};
 
     clients->env->timer_start(clients->env, timer, POLL_MS);
     survey(clients);
     HF_LIST_EACH_SAFE (struct hf_account, a, &clients->pool.waiting, in_waiting) {
         if (a->is_evicted || (must_wait(a) && clients->pool.surveyed_ms - a->since_ms < WAIT_MS_MAX))
             continue;
+        if (stint.is_over) {
+            clients->env->timer_start(clients->env, timer, 0);
+            return;
+        }
         decide(a);
         stop_waiting(a);
         a->ops->resume(a);
-        survey(clients);
+        (void)hf_stint_count(&stint, clients->env, survey(clients));
     }
 }
 

@@ -691,6 +691,27 @@ START_TEST(test_a_stalled_reservation_is_not_waited_for)
 }
 END_TEST
 
+/* Each decision surveys all accounts. */
+START_TEST(test_a_crowd_of_reservations_is_decided_in_several_callbacks)
+{
+    struct fake *f = fake_new();
+    struct hf_timer *poll = &f->all->pool.poll;
+
+    f->all->config.clients_max = 200;
+    f->all->config.memory_bytes_max = 16000000;
+    fake_open(f);
+    for (unsigned i = 0; i < 200; i++)
+        send_set(fake_connect(f), 1000000, 1000000);
+    ck_assert_uint_gt(count(f, "client_buffer_waits_total"), 150);
+    f->all->config.memory_bytes_max = 0;
+    poll->cb(poll);
+    ck_assert(!hf_list_is_empty(&f->all->pool.waiting));
+    advance_and_turn(f, 1);
+    ck_assert(hf_list_is_empty(&f->all->pool.waiting));
+    fake_free(f);
+}
+END_TEST
+
 START_TEST(test_subscribers_share_a_large_message)
 {
     struct fake *f = fake_new();
@@ -948,6 +969,7 @@ int main(void)
     for (size_t i = 0; i < sizeof tests / sizeof *tests; i++)
         tcase_add_test(t, tests[i]);
     tcase_add_loop_test(t, test_a_stalled_reservation_is_not_waited_for, 0, 2);
+    tcase_add_test(t, test_a_crowd_of_reservations_is_decided_in_several_callbacks);
     tcase_add_loop_test(t, test_output_may_drain_at_any_moment_of_a_paused_block, 1, 16);
     test_endings_add(t);
     test_leader_add(t);
