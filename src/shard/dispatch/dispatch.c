@@ -252,11 +252,13 @@ static void count_words(struct hf_dispatcher *d, const struct hf_dispatch_req *r
 }
 
 /* Returns true if the lane's chore, which begins with this command, is now in the backlog. A tenant owes no time for
- * small commands, or else a pipeline would be throttled. */
+ * small commands, or else a pipeline would be throttled. Nobody pays for the memory of a closed lane, so it is released
+ * in the turns of the node, and not behind its user's backlog. */
 static bool defer(struct hf_lane *lane, struct hf_chore *chore, const struct hf_dispatch_req *req)
 {
     uint64_t realm = req->context.carrier.realm;
-    uint64_t account = hf_chore_account(realm, req->user ? req->user : lane->turn.user);
+    uint64_t account =
+        lane->is_closed ? hf_chore_account(0, NULL) : hf_chore_account(realm, req->user ? req->user : lane->turn.user);
 
     if (chore->node.user == NULL && !hf_chore_must_wait(lane->d, account))
         return false;
@@ -739,6 +741,10 @@ void hf_lane_close(struct hf_lane *lane, void (*release)(struct hf_dispatch_req 
     lane->returned = NULL;
     if (lane->on_close != NULL)
         lane->on_close->cb(lane->on_close);
+    if (lane->replying.node.user != NULL) {
+        hf_chore_cancel(lane->d, &lane->replying);
+        hf_chore_append(lane->d, &lane->replying, hf_chore_account(0, NULL));
+    }
     hf_dispatch_drop_queue(lane);
     if (lane->n_in_flight > 0) /* HF.WAIT may have a day to wait */
         lane->d->wakes_awaiting = true;

@@ -3,8 +3,10 @@
 #include "fixture.h"
 
 #include "base/mem.h"
+#include "base/stint.h"
 #include "command/feed.h"
 #include "command/pause.h"
+#include "dispatch/chore.h"
 #include "dispatch/realm.h"
 
 #include <stdio.h>
@@ -288,6 +290,38 @@ START_TEST(test_a_called_crowd_keeps_its_order)
 }
 END_TEST
 
+static bool stay_in_backlog(struct hf_chore *chore)
+{
+    (void)chore;
+    return false;
+}
+
+/* With _i, its reply is already in the backlog when it closes. */
+START_TEST(test_a_closed_lane_does_not_wait_for_the_backlog_of_its_tenant)
+{
+    struct hf_chore stuck = {.run = stay_in_backlog};
+    struct hf_lane *lane;
+    struct request *r;
+
+    begin();
+    role(HF_ROLE_LEADER, 1, 1);
+    lane = hf_lane_bind(hf_lane_open(d), 1);
+    r = submit(lane, "get k");
+    test_env_turn(&te);
+    ck_assert(!hf_chore_defer(d, &stuck, hf_chore_account(1, NULL), HF_STINT_ITEMS));
+    ck_assert(hf_chore_defer(d, &stuck, hf_chore_account(1, NULL), 1));
+    if (_i)
+        settle();
+    ck_assert_int_eq(r->calls, 0);
+    hf_lane_close(lane, release);
+    settle();
+    turn_once();
+    ck_assert_uint_eq(n_released, 1);
+    hf_chore_cancel(d, &stuck);
+    finish();
+}
+END_TEST
+
 /* The deferred work ends with the node. */
 START_TEST(test_a_crowd_leaves_and_the_node_stops)
 {
@@ -312,6 +346,7 @@ TCase *wait_case(void)
     tcase_add_test(t, test_listeners_and_waiters_share_the_feed);
     tcase_add_test(t, test_a_tenant_passes_the_timeouts_of_a_crowd);
     tcase_add_test(t, test_a_called_crowd_keeps_its_order);
+    tcase_add_loop_test(t, test_a_closed_lane_does_not_wait_for_the_backlog_of_its_tenant, 0, 2);
     tcase_add_test(t, test_a_crowd_leaves_and_the_node_stops);
     return t;
 }
