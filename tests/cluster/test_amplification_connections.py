@@ -190,13 +190,17 @@ def cluster(n_nodes, sizes, memory_mib=MEMORY_MIB):
 
 
 def heap_problems(when, nodes, unaccounted_bytes, clients_bytes=math.inf):
-    """Memory that is about to be freed need not have a payer, so only a lasting excess is a problem."""
+    """Memory that is about to be freed need not have a payer, so only a lasting excess is a problem. The queued reads
+    of closed connections still run, so the wait continues while the heaps shrink."""
     def problems():
         return [f"{when}, node {node.number} has {heap}" for node in nodes for heap in [heap_of(node)]
                 if heap.unaccounted > unaccounted_bytes + heap.clients // 8 or heap.clients > clients_bytes]
     wait_surveys(nodes)
-    with contextlib.suppress(AssertionError):
-        return wait_for("the accounts", lambda: not problems(), every=0.1) and []
+    before = math.inf
+    while (total := sum(heap_of(node).total for node in nodes)) < before - SPARE_BYTES:
+        before = total
+        with contextlib.suppress(AssertionError):
+            return wait_for("the accounts", lambda: not problems(), every=0.1) and []
     return problems()
 
 
