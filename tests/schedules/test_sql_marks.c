@@ -5,7 +5,6 @@
 #include "suites.h"
 
 #include "base/stats.h"
-#include "dispatch/realm.h"
 
 #include <stdlib.h>
 
@@ -116,7 +115,7 @@ START_TEST(test_r990_a_tenant_has_the_reply_of_its_leader)
 
     story_run(s, 1000);
     story_connect(s, 0, follower);
-    hf_lane_bind(s->clients[0].lane, realm);
+    s->clients[0].realm = realm;
     ASK(0, "CREATE TABLE own(k)", "OK");
     withhold_replies(s);
     sql_send(s, 0, "INSERT INTO own VALUES (7) RETURNING k", &a);

@@ -4,7 +4,6 @@
 #include "suites.h"
 
 #include "command/realm.h"
-#include "dispatch/realm.h"
 #include "store/realm_pages.h"
 
 #include <stdlib.h>
@@ -22,7 +21,7 @@ static uint64_t create(struct sim *s)
 static void connect_in(struct sim *s, unsigned client, struct node *n, uint64_t realm)
 {
     story_connect(s, client, n);
-    hf_lane_bind(s->clients[client].lane, realm);
+    s->clients[client].realm = realm;
 }
 
 static bool has_database(const struct node *n, uint64_t realm)

@@ -19,7 +19,6 @@
 #include "command/metrics.h"
 #include "command/status.h"
 #include "dispatch/internal.h"
-#include "dispatch/realm.h"
 #include "entry/level.h"
 #include "sql/stats.h"
 
@@ -769,8 +768,6 @@ static void enter_lane(struct hf_lane *lane, struct hf_dispatch_req *req)
     req->missing_level = 0;
     req->lane = lane;
     req->state = REQ_WAITING;
-    if (lane->realm != 0)
-        req->context.carrier.realm = lane->realm;
     hook = hf_dispatch_hook(req);
     req->is_for_leader = hook && (hook->is_for_leader || hf_sql_stats_asks_leader(req->command, &req->args));
     req->seq = ++lane->seq;
@@ -835,12 +832,6 @@ void hf_lane_submit(struct hf_lane *lane, struct hf_dispatch_req *req)
         lane->is_full = true;
     /* A lane that is in a waiting list stays there, because its first command has not changed. */
     make_ready(lane);
-}
-
-struct hf_lane *hf_lane_bind(struct hf_lane *lane, uint64_t realm)
-{
-    lane->realm = realm;
-    return lane;
 }
 
 bool hf_lane_is_full(const struct hf_lane *lane)

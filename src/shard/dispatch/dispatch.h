@@ -258,6 +258,12 @@ static inline struct hf_slice hf_dispatch_reply(const struct hf_dispatch_req *re
     return hf_buf_slice(&req->reply.buf);
 }
 
+/* Returns the realm of the client whose OPERATE command this is. */
+static inline uint64_t hf_operation_realm(const struct hf_operation *op)
+{
+    return ((const struct hf_dispatch_req *)op->data)->context.carrier.realm;
+}
+
 /* Makes the reply of a finished command the Redis error for its outcome. */
 static inline void hf_dispatch_format_error(struct hf_dispatch_req *req)
 {

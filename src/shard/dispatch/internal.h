@@ -94,7 +94,6 @@ struct hf_lane {
     struct hf_list_node in_list, in_lanes;
     struct lane_list *list; /* `ready` or one of the waiting lists; NULL = none */
     uint64_t id, seq;
-    uint64_t realm;                 /* realm.h */
     const struct hf_client *client; /* describe.h; may be NULL */
     struct req_list waiting;
     struct req_list done; /* finished commands that wait for `replying` */

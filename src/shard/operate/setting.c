@@ -17,7 +17,7 @@
 #include "command/operation.h"
 #include "command/status.h"
 #include "command/tenant_events.h"
-#include "dispatch/realm.h"
+#include "dispatch/dispatch.h"
 #include "operate/internal.h"
 
 #include <inttypes.h>

@@ -7,7 +7,6 @@
 #include "command/feed.h"
 #include "command/pause.h"
 #include "dispatch/chore.h"
-#include "dispatch/realm.h"
 
 #include <stdio.h>
 
@@ -230,6 +229,15 @@ static void turn_once(void)
     settle();
 }
 
+static struct request *submit_in(struct hf_lane *lane, uint64_t realm, const char *line)
+{
+    struct request *r = new_request(line);
+
+    r->req.context.carrier.realm = realm;
+    hf_lane_submit(lane, &r->req);
+    return r;
+}
+
 /* The last of its requests is another tenant's. */
 static void gather_crowd(const char *timeout)
 {
@@ -242,8 +250,8 @@ static void gather_crowd(const char *timeout)
         char line[40];
 
         snprintf(line, sizeof line, "blpop q%u %s", i, timeout);
-        crowd.lanes[i] = hf_lane_bind(hf_lane_open(d), i < CROWD ? 1 : 2);
-        crowd.requests[i] = submit(crowd.lanes[i], line);
+        crowd.lanes[i] = hf_lane_open(d);
+        crowd.requests[i] = submit_in(crowd.lanes[i], i < CROWD ? 1 : 2, line);
     }
     for (int i = 0; i < 20; i++)
         turn_once();
@@ -305,8 +313,8 @@ START_TEST(test_a_closed_lane_does_not_wait_for_the_backlog_of_its_tenant)
 
     begin();
     role(HF_ROLE_LEADER, 1, 1);
-    lane = hf_lane_bind(hf_lane_open(d), 1);
-    r = submit(lane, "get k");
+    lane = hf_lane_open(d);
+    r = submit_in(lane, 1, "get k");
     test_env_turn(&te);
     ck_assert(!hf_chore_defer(d, &stuck, hf_chore_account(1, NULL), HF_STINT_ITEMS));
     ck_assert(hf_chore_defer(d, &stuck, hf_chore_account(1, NULL), 1));
