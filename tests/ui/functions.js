@@ -114,6 +114,8 @@ export async function refused_or_outdated_functions_and_timers_are_not_shown_as_
 export async function the_statements_of_all_nodes_are_shown_and_a_restricted_user_sees_its_own() {
     const markup = `SELECT ? AS "${MARKUP}"`;
 
+    /* The view lists only the 50 statements with the most time, and those of earlier tests could displace this one. */
+    await cluster.reset_statistics();
     await succeed(
         ['SQL.DATABASE', 'CREATE', 'slow'],
         exec('slow', 'CREATE TABLE t(x)'),

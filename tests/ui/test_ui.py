@@ -62,6 +62,10 @@ class Hands:
         conn.close()
         return replies
 
+    def reset_statistics(self):
+        for node in self.cluster.nodes:
+            node.call("CONFIG", "RESETSTAT")
+
     def kill(self, number):
         self.cluster.node(number).kill()
 
