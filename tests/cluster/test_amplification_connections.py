@@ -300,6 +300,24 @@ def test_a_crowd_beyond_the_memory_is_charged_and_waits():
         assert c.nodes[0].counter("heap_waits_total") > 0 and c.nodes[0].counter("heap_ended_clients_total") > 0
 
 
+def check_stored_statements(n_connections, *settings):
+    sizes = n_connections, 1024
+    with cluster(2, sizes, 256) as c:
+        if settings:
+            c.leader().call("CONFIG", "SET", *settings)
+        problems = list(problems_of(c, CASES["stored_statements"], sizes))
+        assert not problems, problems
+
+
+def test_stored_statements_beyond_the_memory_end_no_node():
+    check_stored_statements(1500)
+
+
+def test_requests_beyond_the_memory_do_not_wait_for_themselves():
+    """With maxmemory-clients, the requests that wait for it would time out, and so end the stall."""
+    check_stored_statements(1000, "maxmemory-clients", 0)
+
+
 def test_some_cases_directly():
     check(["messages", "broadcast", "read_transactions"], 1)
 

@@ -12,3 +12,13 @@ defect("holder-never-waits", "I8", "heap: the largest owner is still read while 
        ("src/common/base/holders.c", "    if (!must_wait(h))\n        return true;",
         "    if ($holder-never-waits || !must_wait(h))\n        return true;"),
        case=CASE)
+
+defect("stored-statements-are-not-counted", "I8", "libSQL: the statements of a baton do not count in maxmemory-clients",
+       ("src/front/hrana/conn.c", "        c->call_bytes += call->exchange.baton.texts.cap;",
+        "        c->call_bytes += $stored-statements-are-not-counted ? 0 : call->exchange.baton.texts.cap;"),
+       case="cluster/amplification_connections test_stored_statements_beyond_the_memory_end_no_node")
+
+defect("stalled-request-counts-as-busy", "I8", "libSQL: requests wait forever for the memory that they hold",
+       ("src/front/hrana/conn.c", "c->runner != NULL && hf_net_session_is_stalled(c->runner->net)",
+        "!$stalled-request-counts-as-busy && c->runner != NULL && hf_net_session_is_stalled(c->runner->net)"),
+       case="cluster/amplification_connections test_requests_beyond_the_memory_do_not_wait_for_themselves")

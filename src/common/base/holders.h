@@ -35,8 +35,8 @@ struct hf_holder {
     size_t known_bytes; /* it has at least as many, whoever has allocated them; optional */
     uint64_t bytes;     /* at the last survey */
     bool is_ended;      /* one that outlives its end clears this */
+    bool is_stalled;    /* hf_holder_may_start has refused last time */
     /* private */
-    bool is_stalled;
     uint64_t owner;
     struct hf_holders *all;
     const struct hf_holder_ops *ops;

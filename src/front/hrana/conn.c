@@ -59,11 +59,13 @@ void hf_hrana_conn_set_owner(struct hf_hrana_conn *c, const struct hf_hrana_sess
     c->owner = user;
 }
 
+/* A request whose command waits for memory is not busy, because that may be the memory which the request holds. */
 static bool is_busy(struct hf_account *a)
 {
     const struct hf_hrana_conn *c = HF_CONTAINER_OF(a, struct hf_hrana_conn, account);
 
-    return c->state == HF_HRANA_SERVING && c->is_complete && !c->lacks_memory;
+    return c->state == HF_HRANA_SERVING && c->is_complete && !c->lacks_memory &&
+           !(c->runner != NULL && hf_net_session_is_stalled(c->runner->net));
 }
 
 static void resume(struct hf_account *a)
@@ -81,6 +83,8 @@ void hf_hrana_conn_count_memory(struct hf_hrana_conn *c)
     const struct hf_hrana_call *call = c->call;
 
     c->call_bytes = call != NULL ? call->pipeline_bytes + call->reply.cap + call->out.cap : 0;
+    if (call != NULL)
+        c->call_bytes += call->exchange.baton.texts.cap;
     if (call != NULL && call->dump != NULL)
         c->call_bytes += hf_hrana_dump_bytes(call->dump);
     if (c->is_complete || c->is_last)

@@ -194,6 +194,11 @@ uint32_t hf_net_session_payer(const struct hf_net_session *s)
     return s->conn->account.holder.payer;
 }
 
+bool hf_net_session_is_stalled(const struct hf_net_session *s)
+{
+    return s->conn->account.holder.is_stalled;
+}
+
 uint64_t hf_net_session_token(const struct hf_net_session *s)
 {
     return s->conn->route != NULL ? hf_route_token(s->conn->route) : 0;

@@ -60,6 +60,8 @@ uint64_t hf_net_session_token(const struct hf_net_session *s);
 const struct hf_client *hf_net_session_client(const struct hf_net_session *s);
 const struct hf_login *hf_net_session_login(const struct hf_net_session *s);
 uint32_t hf_net_session_payer(const struct hf_net_session *s); /* base/payer.h */
+/* Reports whether its command cannot start because the node's memory is short. */
+bool hf_net_session_is_stalled(const struct hf_net_session *s);
 /* The realm to which its login has bound it; 0 = the root. */
 uint64_t hf_net_session_realm(const struct hf_net_session *s);
 bool hf_net_session_needs_login(const struct hf_net_session *s);
