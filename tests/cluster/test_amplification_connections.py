@@ -303,14 +303,14 @@ def test_a_crowd_beyond_the_memory_is_charged_and_waits():
 def check_stored_statements(n_connections, *settings):
     sizes = n_connections, 1024
     with cluster(2, sizes, 256) as c:
-        if settings:
-            c.leader().call("CONFIG", "SET", *settings)
+        for node in c.nodes if settings else []:
+            node.call("CONFIG", "SET", *settings)
         problems = list(problems_of(c, CASES["stored_statements"], sizes))
         assert not problems, problems
 
 
 def test_stored_statements_beyond_the_memory_end_no_node():
-    check_stored_statements(1500)
+    check_stored_statements(2000)
 
 
 def test_requests_beyond_the_memory_do_not_wait_for_themselves():

@@ -4,7 +4,8 @@
 
 #include "base/mem.h"
 
-#define READ_AHEAD_BYTES (64u << 10)
+/* Thousands of connections can wait for memory, each with this much of its body and one further read. */
+#define READ_AHEAD_BYTES (4u << 10)
 
 struct wire {
     struct hf_stream_codec codec;
