@@ -8,6 +8,8 @@ Run: HOLDFASTD=build/holdfastd [SCALE=1] [CASES="blpop fetch"] tests/cluster/tes
 import asyncio
 import collections
 import contextlib
+import http.client
+import json
 import math
 import os
 import re
@@ -310,12 +312,27 @@ def check_stored_statements(n_connections, *settings):
 
 
 def test_stored_statements_beyond_the_memory_end_no_node():
-    check_stored_statements(2000)
+    check_stored_statements(1500)
 
 
 def test_requests_beyond_the_memory_do_not_wait_for_themselves():
     """With maxmemory-clients, the requests that wait for it would time out, and so end the stall."""
     check_stored_statements(1000, "maxmemory-clients", 0)
+
+
+def test_stored_statements_of_a_waiting_request_count_as_buffers():
+    """The request waits for the writer. Until its body is parsed, twice the size of that is reserved."""
+    def buffer_bytes():
+        return int(re.search(r"^holdfast_client_buffer_bytes (\d+)", node.http("/metrics")[1], re.M)[1])
+    begin = {"type": "execute", "stmt": {"sql": "BEGIN IMMEDIATE"}}
+    store = {"type": "store_sql", "sql_id": 0, "sql": "x" * 3 * MIB}
+    with cluster(1, (2, 2)) as c:
+        node = c.nodes[0]
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.sql_port)) as conn:
+            conn.request("POST", "/v3/pipeline", json.dumps({"requests": [begin]}))
+            assert json.load(conn.getresponse())["results"][0]["type"] == "ok"
+            conn.request("POST", "/v3/pipeline", json.dumps({"requests": [store, begin]}))
+            wait_for("the statements to be counted", lambda: 3 * MIB <= buffer_bytes() < 6 * MIB)
 
 
 def test_some_cases_directly():

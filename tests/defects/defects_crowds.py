@@ -16,7 +16,7 @@ defect("holder-never-waits", "I8", "heap: the largest owner is still read while 
 defect("stored-statements-are-not-counted", "I8", "libSQL: the statements of a baton do not count in maxmemory-clients",
        ("src/front/hrana/conn.c", "        c->call_bytes += call->exchange.baton.texts.cap;",
         "        c->call_bytes += $stored-statements-are-not-counted ? 0 : call->exchange.baton.texts.cap;"),
-       case="cluster/amplification_connections test_stored_statements_beyond_the_memory_end_no_node")
+       case="cluster/amplification_connections test_stored_statements_of_a_waiting_request_count_as_buffers")
 
 defect("stalled-request-counts-as-busy", "I8", "libSQL: requests wait forever for the memory that they hold",
        ("src/front/hrana/conn.c", "c->runner != NULL && hf_net_session_is_stalled(c->runner->net)",
